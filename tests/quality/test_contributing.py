@@ -79,9 +79,9 @@ print("works")
 """,
     ),
     "a store that `init` knows": Row(
-        "harness/straybit/targets/compose/scaffold/stores/notes.toml",
+        "harness/straybit/targets/stores/notes.toml",
         'name = "Notes"\ngroup = "notes"\n[[roles]]\nname = "servers"\n',
-        "harness/straybit/targets/compose/scaffold/stores/notes.toml",
+        "harness/straybit/targets/stores/notes.toml",
         "[[roles]]",
         'process = "notesd"',
         """

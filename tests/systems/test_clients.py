@@ -5,14 +5,15 @@ from contextlib import closing, contextmanager
 
 import pytest
 
+from straybit import RefusedError
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
 from straybit.search.systems.clients import (
     HOST,
+    EtcdClient,
     JsonClient,
     NatsClient,
     PostgresClient,
-    RefusedError,
     RespClient,
 )
 from straybit.search.systems.postgres import PostgresReplication
@@ -32,7 +33,7 @@ def running(target):
         yield system
 
 
-@pytest.mark.parametrize("client", [JsonClient, NatsClient, PostgresClient, RespClient])
+@pytest.mark.parametrize("client", [EtcdClient, JsonClient, NatsClient, PostgresClient, RespClient])
 def test_a_server_that_is_down_causes_an_os_error(client):
     """A system catches no other kind of error."""
     with socket.socket() as unused:

@@ -1,4 +1,4 @@
-"""Clients for the ready-made systems. All of them raise OSError, whatever their driver raises."""
+"""Clients for the ready-made systems, on the drivers of their stores. They raise OSError."""
 
 from __future__ import annotations
 
@@ -9,17 +9,16 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from io import BufferedRWPair
 from typing import Any, ClassVar
 
-import pg8000.exceptions
-import pg8000.native
 import redis
 import urllib3
 
+from straybit.targets.stores.etcd import EtcdDriver, EtcdSettings
+from straybit.targets.stores.node import S, StoreNode
+from straybit.targets.stores.postgres import PostgresDriver, PostgresSettings
+from straybit.targets.stores.redis import RedisDriver, RedisSettings
+
 HOST = "127.0.0.1"
 TIMEOUT_S = 2.0
-
-
-class RefusedError(OSError):
-    """A server answered with an error, or closed the connection."""
 
 
 class Client:
@@ -45,6 +44,9 @@ class Client:
         """Return a new connection, which `_cleanup` closes."""
         raise NotImplementedError
 
+    def _node(self, settings: S) -> StoreNode[S]:
+        return StoreNode(str(self.port), settings, lambda: (HOST, self.port))
+
     @contextmanager
     def _connected(self) -> Iterator[Any]:
         try:
@@ -56,11 +58,11 @@ class Client:
             raise
         except self.driver_errors as error:
             self.close()
-            raise RefusedError(str(error)) from error
+            raise OSError(str(error)) from error
 
 
 class JsonClient(Client):
-    """A client of an HTTP API."""
+    """A client of an HTTP API, such as the one that monitors NATS."""
 
     driver_errors = (urllib3.exceptions.HTTPError,)
 
@@ -73,12 +75,22 @@ class JsonClient(Client):
                 reply = pool.request("POST", path, body=json.dumps(body))
         text = reply.data.decode(errors="replace")
         if reply.status != 200:
-            raise RefusedError(text.strip())
+            raise OSError(text.strip())
         return json.loads(text)
 
     def _connect(self) -> object:
         pool = urllib3.HTTPConnectionPool(HOST, self.port, timeout=TIMEOUT_S, retries=False)
         return self._cleanup.enter_context(pool)
+
+
+class _RedisSession(RedisDriver):
+    """Sends only what it is told to, and keeps its connection, which may have subscribed."""
+
+    def _open(self) -> redis.Connection:
+        return self._log_in()
+
+    def _is_stale(self) -> bool:
+        return False
 
 
 class RespClient(Client):
@@ -88,18 +100,12 @@ class RespClient(Client):
 
     def ask(self, *words: str) -> Any:  # noqa: ANN401 - text, None, or a list of them
         """Send a command and return the reply. If `words` is empty, read the next message."""
-        with self._connected() as connection:
-            if words:
-                connection.send_command(*(word.encode("latin-1") for word in words))
-            return _as_text(connection.read_response())
+        with self._connected() as driver:
+            return _as_text(driver.ask(*(word.encode("latin-1") for word in words)))
 
     def _connect(self) -> object:
-        connection = redis.Connection(  # type: ignore[no-untyped-call]
-            HOST, self.port, socket_timeout=TIMEOUT_S, protocol=2
-        )
-        self._cleanup.callback(connection.disconnect)
-        connection.connect()  # type: ignore[no-untyped-call]
-        return connection
+        driver = _RedisSession(self._node(RedisSettings(kind="redis")), TIMEOUT_S)
+        return self._cleanup.enter_context(closing(driver))
 
 
 def _as_text(reply: object) -> object:
@@ -118,27 +124,28 @@ def _as_text(reply: object) -> object:
 class PostgresClient(Client):
     """A client of a PostgreSQL server that trusts the user `postgres`."""
 
-    driver_errors = (pg8000.exceptions.Error,)
-
     def ask(self, sql: str) -> str:
         """Run `sql`, and return the value in the last row. The result must have one column."""
-        with self._connected() as connection:
-            rows = connection.run(sql)
-        value: str | None = rows[-1][0] if rows else None
-        return value or ""
+        with self._connected() as driver:
+            rows, _ = driver.ask(sql)
+        return str(_as_text(rows[-1][0]) or "") if rows else ""
 
     def _connect(self) -> object:
-        connection = pg8000.native.Connection(
-            "postgres",
-            host=HOST,
-            port=self.port,
-            timeout=TIMEOUT_S,
-            ssl_context=False,
-            startup_params={"client_encoding": "LATIN1"},  # a flip can leave any byte in a text
-        )
-        for type_id in tuple(connection.pg_types):
-            connection.register_in_adapter(type_id, str)
-        return self._cleanup.enter_context(connection)
+        driver = PostgresDriver(self._node(PostgresSettings(kind="postgres")), TIMEOUT_S)
+        return self._cleanup.enter_context(closing(driver))
+
+
+class EtcdClient(Client):
+    """A client of etcd."""
+
+    def ask(self, path: str, request: object = None) -> Any:  # noqa: ANN401 - JSON
+        """Send a request to the JSON gateway."""
+        with self._connected() as driver:
+            return driver.ask(path, request)
+
+    def _connect(self) -> object:
+        driver = EtcdDriver(self._node(EtcdSettings(kind="etcd")), TIMEOUT_S)
+        return self._cleanup.enter_context(closing(driver))
 
 
 class NatsClient(Client):
@@ -159,7 +166,7 @@ class NatsClient(Client):
             except ValueError:
                 reply = {"error": data}
             if "error" in reply:
-                raise RefusedError(str(reply["error"]))
+                raise OSError(str(reply["error"]))
             return reply
 
     def _connect(self) -> object:
@@ -176,7 +183,7 @@ def _read_nats_message(stream: BufferedRWPair) -> bytes:
         stream.flush()
         line = stream.readline()
         if not line.endswith(b"\n"):
-            raise RefusedError("the server closed the connection")
+            raise OSError("the server closed the connection")
         if line.startswith((b"MSG", b"HMSG")):
             return stream.read(int(line.split()[-1]) + len(b"\r\n"))
         if line.startswith(b"PING"):

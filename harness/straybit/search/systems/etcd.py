@@ -8,7 +8,7 @@ from __future__ import annotations
 from base64 import b64decode, b64encode
 from collections.abc import Iterator
 
-from straybit.search.systems.clients import HOST, JsonClient
+from straybit.search.systems.clients import HOST, EtcdClient
 from straybit.search.systems.history import Contents, StoredValue
 from straybit.search.systems.programs import Program
 from straybit.search.systems.replicated import Replicated
@@ -52,7 +52,7 @@ class Etcd(Replicated):
     def launch(self) -> None:
         """Start the members."""
         host = self.backend
-        self.clients = self.connect(JsonClient)
+        self.clients = self.connect(EtcdClient)
         peer_ports = {name: host.port() for name in self.servers}
         peer_urls = {}
         for name, port in peer_ports.items():

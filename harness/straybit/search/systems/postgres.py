@@ -128,9 +128,9 @@ class PostgresReplication(Replicated):
 
     def read(self, server: str) -> Contents:
         """See Replicated."""
-        rows = self.clients[server].ask(
-            "SELECT json_object_agg(id, coalesce(price::text, 'NULL')) FROM orders"
-        )
+        prices = "json_object_agg(id, coalesce(price::text, 'NULL'))::text"
+        # As bytes, since a flip can leave any byte in a text.
+        rows = self.clients[server].ask(f"SELECT convert_to({prices}, 'SQL_ASCII') FROM orders")
         return {key: StoredValue(value) for key, value in json.loads(rows or "{}").items()}
 
     def rearrange(self) -> None:

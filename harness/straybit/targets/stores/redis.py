@@ -65,6 +65,11 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
     _own_tag: int | None = None
 
     def _open(self) -> redis.Connection:
+        connection = self._log_in()
+        self._is_cluster = b"_mode:cluster" in _ask(connection, "INFO", "server")
+        return connection
+
+    def _log_in(self) -> redis.Connection:
         connection = _SocketConnection(
             self._open_socket,
             username=self.settings.user or None,
@@ -73,7 +78,6 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
         )
         self._cleanup.callback(connection.disconnect)
         connection.connect()  # type: ignore[no-untyped-call]
-        self._is_cluster = b"_mode:cluster" in _ask(connection, "INFO", "server")
         return connection
 
     def _as_refusal(self, error: Exception) -> RefusedError | None:

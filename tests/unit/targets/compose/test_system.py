@@ -65,7 +65,7 @@ def shop(monkeypatch, tmp_path):
 @pytest.fixture
 def system(shop):
     """The system at the beginning of a trial."""
-    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), shop.send)
+    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), shop.send)
     system.learn()
     assert system.prepare([FLIP]) == []
     return system
@@ -128,7 +128,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     """The outcome is SILENT, although the database did not receive the flipped message itself."""
     backend = FakeCluster()
     backend.services, backend.recognise = shop, Mock()
-    backend.count_s3_servers = Mock()
+    backend.count_s3_servers, backend.driven = Mock(), []
     backend.s3_endpoints = S3Endpoints()
 
     def send():
@@ -163,7 +163,7 @@ def replica(shop):
         return []
 
     shop.shell = grep
-    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints()), put)
+    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), put)
 
 
 def test_the_traffic_does_not_overwrite_what_makes_state_fail(shop, replica):
@@ -194,7 +194,7 @@ def start_run(shop):
         return []
 
     def start():
-        system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), put)
+        system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), put)
         system.learn()
         return system
 
@@ -233,7 +233,7 @@ def test_a_later_run_knows_of_the_damage_in_its_baseline(shop, start_run, rows, 
 
 def test_without_traffic_no_reset_runs_during_a_fault(shop):
     """Its writes could wait in a queue, and replace what a node loses when it rejoins."""
-    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), None)
+    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), None)
     system.learn()
     shop.reset = Mock()
     *_, traffic = system.health_probes(is_disrupted=True)
@@ -247,7 +247,7 @@ def test_without_traffic_no_reset_runs_during_a_fault(shop):
 def undescribed(shop):
     """The system of a compose file that names neither traffic nor data."""
     shop.hints = Hints()
-    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints()), None)
+    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), None)
 
 
 def test_trials_that_cannot_see_damage_say_so_once(undescribed, caplog):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import json
 import re
 import textwrap
@@ -13,7 +12,6 @@ import msgspec
 
 from straybit.targets.compose.description.hints import FOR_KEY, KEY, S3Hint
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND, BLANK_KEYS
-from straybit.targets.compose.scaffold.knowledge import MIXED_COMMANDS
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
     SeenCluster,
@@ -24,6 +22,7 @@ from straybit.targets.stores.settings import SECRETS
 
 UNKNOWN_GROUP = "peers"
 COMMENT_WIDTH = 94
+MIXED_COMMANDS = ("put", "get", "delete")
 
 _HEAD = "# What straybit knows about your services. As in a compose file, $$ is a dollar sign."
 _PURPOSES = {
@@ -85,7 +84,6 @@ class DescriptionDraft:
                 self._add_blanks(cluster)
             else:
                 self._add_commands(cluster)
-                self._share_mixed_error(cluster)
             if cluster.store and "checks" not in taken:
                 self.checks |= cluster.store.checks
         for key in self._entries.keys() & self._taken:
@@ -136,23 +134,12 @@ class DescriptionDraft:
             services = [service for service in cluster.services if service in commands]
             if key == "traffic":
                 services = services[:1]
-            if key == "leader" and len(seen.nodes_of(services)) == 1:
-                continue
             for service in services:
                 command = commands[service]
                 has_substitute = key == "healthy" and service in seen.with_healthcheck
                 if not (command.error and has_substitute):
                     note = cluster.roles[service].notes.get(key, "")
                     self._entries[key][service] = _Entry(command, note)
-
-    def _share_mixed_error(self, cluster: SeenCluster) -> None:
-        """Give up all commands of the mixed workload in a cluster, if one of them has failed."""
-        error = self.mixed_error(cluster)
-        for key, service in itertools.product(MIXED_COMMANDS, cluster.services):
-            if entry := self._entries[key].get(service):
-                self._entries[key][service] = _Entry(
-                    TriedCommand(entry.command.text, error), entry.note
-                )
 
     # -- what the tests can rely on ----------------------------------------------------------------
 
@@ -165,14 +152,6 @@ class DescriptionDraft:
                 services.update(store.settings.nodes)
         entries = self._entries[key]
         return services | {service for service in entries if not entries[service].command.error}
-
-    def mixed_error(self, cluster: SeenCluster) -> str:
-        """Return why `put`, `get` and `delete` of a cluster are only comments, if they are."""
-        for key, service in itertools.product(MIXED_COMMANDS, cluster.services):
-            entry = self._entries[key].get(service)
-            if entry and entry.command.error:
-                return entry.command.error
-        return ""
 
     def group_of(self, services: Iterable[str]) -> str | None:
         """Return the smallest group that has all these services."""
@@ -337,14 +316,11 @@ def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
 
 
 def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
-    """Yield a key, with a comment for each command that does not work."""
-    errors = [entry.command.error for entry in entries.values()]
-    for error in dict.fromkeys(filter(None, errors)):
-        yield from _comment(f"Optional, and left out: {error}")
-    yield f"# {key}:" if all(errors) else f"{key}:"
-    for name, entry in entries.items():
-        for line in _script_lines(name, entry.command.text or BLANK_COMMAND):
-            yield f"# {line}" if entry.command.error else line
+    """Yield a key as a comment, which shows where its commands go."""
+    yield from _comment(f"Optional, and left out: {_UNKNOWN.command.error}")
+    yield f"# {key}:"
+    for name in entries:
+        yield from (f"# {line}" for line in _script_lines(name, BLANK_COMMAND))
 
 
 def _script_lines(name: str, script: str) -> Iterator[str]:

@@ -251,8 +251,7 @@ class SuiteDraft:
         subject = "overwrites and deletes"
         has_commands = self._with_command("put", cluster) and self._with_command("get", cluster)
         if not (has_commands or self._seen.stores_objects(cluster)):
-            error = self._description.mixed_error(cluster)
-            self._omit(subject, cluster, f"{_NO_KEYS} ({error})" if error else _NO_KEYS)
+            self._omit(subject, cluster, _NO_KEYS)
         elif outage is None:
             self._omit(subject, cluster, "it can be neither cut off nor killed")
         else:

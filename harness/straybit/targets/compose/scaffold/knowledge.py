@@ -20,8 +20,6 @@ import msgspec
 from straybit.targets.compose.description.hints import S3Hint
 
 RECOVERY_BUDGET_S = 30
-MIXED_COMMANDS = ("put", "get", "delete")
-"""The commands of the mixed workload. A role has all of them, or none."""
 
 _TEMPLATES = jinja2.Environment(undefined=jinja2.StrictUndefined)
 _TEMPLATES.filters["quote"] = shlex.quote
@@ -54,12 +52,6 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     login: str = ""
     reply: str = ""
     healthy: str = ""
-    write: str = ""
-    read: str = ""
-    put: str = ""
-    get: str = ""
-    delete: str = ""
-    leader: str = ""
     state: str = ""
     traffic: str = ""
     notes: dict[str, str] = {}
@@ -69,9 +61,9 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A store. `group` names its nodes, and `writes` tells the user what its commands store.
+    """A store. `group` names its nodes, and `writes` tells the user what its commands send.
 
-    `kind` names its driver, which serves the roles that have `files`, and takes no commands there.
+    `kind` names its driver, which serves the roles that have `files`.
     The driver tries each of the `logins`, without the settings whose variables no node has.
     Its port is the variable `port`, or else in the first of the container's `port_variables`.
     `variables` are patterns for the command line, whose named groups replace the `defaults`.
@@ -79,7 +71,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
     `message_check` is the one of the `checks` that logs a wrong checksum in a routine message,
     and `write_check` the one that logs a changed write.
-    Set `is_linearizable` only if the store documents that for these `put`, `get` and `delete`.
+    Set `is_linearizable` only if the store documents that for its driver's defaults.
     Raise `recovery_budget_s` if the default timers of the store need more.
     """
 

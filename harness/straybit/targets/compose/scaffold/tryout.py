@@ -1,4 +1,4 @@
-"""Try the commands of known stores, before they go into a description."""
+"""Try the commands of known stores before they go into a description, and the user's own."""
 
 from __future__ import annotations
 
@@ -8,14 +8,13 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from pathlib import PurePosixPath
-from typing import TypeVar
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
-from straybit.chaos.workload.values import make_hot_key, make_key, value_of
+from straybit.chaos.workload.values import make_key, value_of
 from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
@@ -23,7 +22,6 @@ from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND
 from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.evidence.data_commands import CommandConnection
-from straybit.targets.compose.scaffold.knowledge import MIXED_COMMANDS
 from straybit.targets.compose.scaffold.recognition import (
     RETRY_INTERVAL_S,
     START_TIMEOUT_S,
@@ -33,7 +31,6 @@ from straybit.targets.compose.scaffold.seen import SeenCluster, TriedCommand
 
 Errors = dict[str, str]
 """Why something has failed, by container."""
-_Command = TypeVar("_Command", str, CommandConnection)
 
 
 class CommandTryout:
@@ -48,7 +45,6 @@ class CommandTryout:
         self._errors: dict[str, Errors] = defaultdict(dict)
         self._keys = map(partial(make_key, secrets.randbits(32)), itertools.count())
         self._acknowledged: list[str] = []
-        self._leaderless: set[str] = set()
         self.shown: dict[str, bytes] = {}
         """A new id that each container's `read` has printed."""
 
@@ -68,19 +64,15 @@ class CommandTryout:
     # -- data --------------------------------------------------------------------------------------
 
     def try_data(self) -> None:
-        """Write ids until every node shows one. Followers may refuse the writes."""
+        """Write ids with the user's commands until every node shows one. Followers may refuse."""
         writes = self._runnable("write")
         reads = self._runnable("read")
-        write_errors = self._errors["write"]
-        read_errors = self._errors["read"]
 
         def write_and_read() -> Errors:
-            write_errors.update(self._on_each(self._write, writes))
+            self._on_each(self._write, writes)
             return self._on_each(self._read, reads)
 
-        read_errors.update(_retry(write_and_read))
-        for name in self.shown:
-            write_errors.pop(name, None)
+        _retry(write_and_read)
 
     def _write(self, name: str, command: str) -> None:
         key = next(self._keys)
@@ -108,49 +100,6 @@ class CommandTryout:
         around = [point for point in mounts if folder.is_relative_to(point)]
         return bool(around and mounts[max(around, key=len)])
 
-    # -- overwrites and deletes --------------------------------------------------------------------
-
-    def _try_mixed(self, names: Collection[str]) -> None:
-        """Store a key, overwrite it and delete it. Stop at the first step that keeps failing."""
-        texts = {key: self._runnable(key) for key in MIXED_COMMANDS}
-        clients = {
-            name: CommandConnection(self._services, name, {key: texts[key][name] for key in texts})
-            for name in names
-            if name in texts["put"]
-        }
-        hot_key = make_hot_key(secrets.randbits(32), 0)
-
-        def write(value: bytes | None) -> Errors:
-            def send(_: str, client: CommandConnection) -> None:
-                if value is None:
-                    client.delete(hot_key)
-                else:
-                    client.put(hot_key, value)
-
-            errors = self._on_each(send, clients)
-            return errors if len(errors) == len(clients) else {}  # followers may refuse it
-
-        def read(value: bytes | None) -> Errors:
-            def compare(name: str, client: CommandConnection) -> None:
-                if client.get(hot_key) != value:
-                    expected = (
-                        "only the value of the last `put`" if value else "nothing after `delete`"
-                    )
-                    raise BackendError(f"`get` in {name} should have printed {expected}")
-
-            return self._on_each(compare, clients)
-
-        first, second = f"{hot_key}v1".encode(), f"{hot_key}v2".encode()
-        errors = (
-            _retry(partial(write, first))
-            or _retry(partial(write, second))
-            or _retry(partial(read, second))
-            or _retry(partial(write, None))
-            or _retry(partial(read, None))
-        )
-        for key in MIXED_COMMANDS:
-            self._errors[key] |= errors
-
     # -- the other commands ------------------------------------------------------------------------
 
     def send_traffic(self) -> None:
@@ -167,30 +116,19 @@ class CommandTryout:
             match = node.match.with_variables(count=roles.count(role))
             self._nodes[name] = KnownNode(match, node.error)
 
-        for key in ("healthy", "state", "leader", "flush"):
+        for key in ("healthy", "state", "flush"):
             if not self._hints.commands.get(key):
                 self._errors[key] |= _retry(partial(self._try_once, key, names))
-        if not self._hints.put:
-            self._try_mixed(names)
 
     def _try_once(self, key: str, names: Collection[str]) -> Errors:
         commands = {name: text for name, text in self._runnable(key).items() if name in names}
-        errors = self._on_each(partial(self._run, key), commands)
-        if key != "leader" or len(errors) == len(commands):
-            return errors
-        if not errors and len(commands) > 1:  # all are equal, as are shards without replicas
-            self._leaderless.update(commands)
-        return {}
+        return self._on_each(partial(self._run, key), commands)
 
     # -- running commands --------------------------------------------------------------------------
 
     def _known_commands(self, key: str) -> dict[str, str]:
-        commands = {}
-        for name, node in self._nodes.items():
-            template = getattr(node.match.role, key)
-            if template and not (key == "leader" and name in self._leaderless):
-                commands[name] = node.command(template)
-        return commands
+        templates = {name: getattr(node.match.role, key, "") for name, node in self._nodes.items()}
+        return {name: self._nodes[name].command(text) for name, text in templates.items() if text}
 
     def _runnable(self, key: str) -> dict[str, str]:
         if own := self._services.by_container(self._hints.commands.get(key, {})):
@@ -201,9 +139,7 @@ class CommandTryout:
     def _run(self, key: str, name: str, command: str) -> str:
         return self._services.shells.run(name, UserCommand(key, command, OPERATION_TIMEOUT_S))
 
-    def _on_each(
-        self, run: Callable[[str, _Command], object], commands: Mapping[str, _Command]
-    ) -> Errors:
+    def _on_each(self, run: Callable[[str, str], object], commands: Mapping[str, str]) -> Errors:
         errors = {}
 
         def run_one(name: str) -> None:

@@ -6,15 +6,17 @@ import subprocess
 import pytest
 
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.scaffold import knowledge
 from straybit.targets.compose.scaffold.knowledge import RoleMatch, known_stores, match_roles
+from straybit.targets.stores.catalog import KINDS
 
 
 @pytest.mark.parametrize(
     ("line", "store", "role", "port"),
     [
         ("redis-server *:6380", "redis", "servers", "6380"),
-        ("/usr/bin/valkey-server 0.0.0.0:7000 [cluster]", "redis", "shards", "7000"),
+        ("/usr/bin/valkey-server 0.0.0.0:7000 [cluster]", "redis", "servers", "7000"),
         ("redis-sentinel *:26379 [sentinel]", "redis", "sentinels", "26379"),
         ("/usr/lib/postgresql/15/bin/postgres -D /data", "postgres", "servers", None),
         ("mongod --replSet rs0 --port 27018", "mongo", "members", "27018"),
@@ -49,13 +51,13 @@ def test_a_similar_program_is_no_store(line):
 @pytest.mark.parametrize("store", known_stores(), ids=lambda store: store.group)
 def test_every_command_is_a_valid_script(store):
     """That includes the clients and the roles that no cluster of the tests has."""
-    variables = dict.fromkeys(["program", "service", "family", "member"], "x") | store.defaults
+    variables = dict.fromkeys(["program", "service", "family"], "x") | store.defaults
     scripts = []
     for role in store.roles:
         templates = [getattr(role, key, "") for key in Hints().commands]
         for client in store.clients:
             for count in (1, 3):
-                match = RoleMatch(store, role, variables).with_variables(count=count, any_node={})
+                match = RoleMatch(store, role, variables).with_variables(count=count)
                 match = match.with_variables(client=match.render(client))
                 scripts += map(
                     match.render, [store.login, role.login, role.saves_to, role.flush, *templates]
@@ -65,12 +67,15 @@ def test_every_command_is_a_valid_script(store):
 
 
 @pytest.mark.parametrize("store", known_stores(), ids=lambda store: store.group)
-def test_a_role_that_writes_takes_the_mixed_workload(store):
-    """No command has a pipe, which would hide the client's exit code."""
-    for role in store.roles:
-        for command in (role.put, role.get, role.delete):
-            assert ("$KEY" in command) == bool(role.write)
-            assert " | " not in command
+def test_every_login_suits_its_driver(store):
+    """A store that keeps data has a driver, or speaks S3."""
+    for login in store.logins:
+        assert (
+            parse_store("store", {"kind": store.kind, "tls": True, **login}).texts().items()
+            >= login.items()
+        )
+    has_data = any(role.files for role in store.roles)
+    assert has_data == (store.kind in KINDS or store.s3_keys is not None)
 
 
 @pytest.mark.parametrize("store", known_stores(), ids=lambda store: store.group)
@@ -82,35 +87,10 @@ def test_every_check_has_a_pattern(store):
     assert not any(re.search(pattern, "") for pattern in store.checks.values())
 
 
-@pytest.mark.parametrize(
-    ("line", "output", "value"),
-    [
-        ("mongod", "a warning\n<value>v1</value>\nanother", "v1"),
-        ("mongod", "a warning\n<value></value>", ""),
-        ("consul agent", "straybit/key:v1", "v1"),
-        ("consul agent", "", ""),
-    ],
-)
-def test_get_prints_only_the_value_and_fails_with_its_client(line, output, value):
-    """Noise would count as a value that nobody wrote, and a hidden error as a loss."""
-    match = next(match_roles([line]))
-    client = match.store.clients[0].split()[0]
-    get = match.with_variables(client=client).render(match.role.get)
-
-    def run(exit_code):
-        script = f"{client}() {{ echo '{output}'; return {exit_code}; }}\n{get}"
-        return subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False)
-
-    done = run(0)
-    assert (done.returncode, done.stdout.strip()) == (0, value)
-    assert run(1).returncode != 0
-
-
 def test_a_mistake_names_its_file(tmp_path, monkeypatch):
     """An editor's swap file is no store."""
     monkeypatch.setattr(knowledge, "files", lambda _: tmp_path)
-    (tmp_path / "stores").mkdir()
-    (tmp_path / "stores" / ".notes.toml.swp").write_text("b0VIM 9.0")
-    (tmp_path / "stores" / "notes.toml").write_text("nmae = 'Notes'")
+    (tmp_path / ".notes.toml.swp").write_text("b0VIM 9.0")
+    (tmp_path / "notes.toml").write_text("nmae = 'Notes'")
     with pytest.raises(ValueError, match="stores/notes.toml: .* unknown field `nmae`"):
         known_stores.__wrapped__()

@@ -6,6 +6,7 @@ import pytest
 
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.targets.compose.description.hints import Hints, S3Hint
+from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.network.traffic import link_nodes
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.draft import SuiteDraft
@@ -14,6 +15,7 @@ from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
     TriedCommand,
     TriedEndpoint,
+    TriedStore,
     known_clusters,
 )
 from straybit_faults.wire import Direction, Field, FieldClass
@@ -53,22 +55,22 @@ class Drafts:
         ast.parse(self.tests)
 
 
-def postgres_pair(*, failing="", **facts):
-    commands = {}
-    for key in ("healthy", "write", "read", "leader"):
-        command = TriedCommand(f"psql {key} $ID", "no\nsuch user" if key == failing else "")
-        commands[key] = {"a": command, "b": command}
-    return Drafts(PAIR, programs={"a": "postgres", "b": "postgres"}, commands=commands, **facts)
+def tried(kind, nodes, *, error="", **settings):
+    settings = parse_store(kind, {"kind": kind, "nodes": list(nodes), **settings})
+    return TriedStore(settings, error, is_rejected="login" in error, has_leader=len(nodes) > 1)
 
 
-def with_keys(links=TRIO, programs=ETCD, *, failing=(), **facts):
-    commands = {}
-    for key in ("put", "get", "delete"):
-        commands[key] = {
-            name: TriedCommand(f"ctl {key}\n$KEY", "denied" if (key, name) == failing else "")
-            for name in programs
-        }
-    return Drafts(links, programs=programs, commands=commands, **facts)
+def postgres_pair(*, error="", **facts):
+    store = tried("postgres", "ab", error=error, user="$POSTGRES_USER", port={"a": 1, "b": 2})
+    return Drafts(PAIR, programs={"a": "postgres", "b": "postgres"}, stores=[store], **facts)
+
+
+def with_keys(links=TRIO, programs=ETCD, **facts):
+    by_kind = {
+        kind: [name for name in programs if programs[name] == kind] for kind in programs.values()
+    }
+    stores = [tried(kind, nodes) for kind, nodes in by_kind.items()]
+    return Drafts(links, programs=programs, stores=stores, **facts)
 
 
 def datagrams(*times, kind="ping", field_class=FieldClass.CHECKSUM):
@@ -90,22 +92,51 @@ def datagrams(*times, kind="ping", field_class=FieldClass.CHECKSUM):
 
 
 def test_a_known_store_has_no_blanks():
-    """Its commands stand once for the group, and its tests use the leader and the known check."""
+    """It is a group by itself, and its tests use the leader and the known check."""
     drafts = postgres_pair()
     assert drafts.blanks == []
-    assert "  write:\n    postgres: |-\n      psql write $$ID\n" in drafts.description
+    lines = [
+        "kind: postgres",
+        "nodes: [a, b]",
+        "port: {a: 1, b: 2}",
+        'user: "$$POSTGRES_USER"',
+        "synchronous_commit: default  # or off",
+    ]
+    assert "\n      ".join(["  stores:\n    postgres:", *lines]) in drafts.description
     assert "match your application" in drafts.description
+    assert "groups" not in drafts.description
     for call in ("cluster.leader()", 'within="postgres"', "write=True", 'by="wal-crc"'):
         assert call in drafts.tests
 
 
-@pytest.mark.parametrize(("key", "call"), [("write", "write=True"), ("leader", "leader()")])
-def test_a_line_that_fails_becomes_a_blank(key, call):
-    """The error and the command are comments, and no test needs it."""
-    drafts = postgres_pair(failing=key)
-    assert drafts.blanks == [f"COMMAND in `{key}` of postgres"]
-    assert f"# no such user\n    #   psql {key} $$ID\n    postgres: COMMAND" in drafts.description
-    assert call not in drafts.tests
+@pytest.mark.parametrize(
+    ("error", "blank"), [("a rejects the login", "PASSWORD"), ("b is unhealthy", "the settings")]
+)
+def test_a_driver_that_fails_is_named(error, blank):
+    """The error is a comment, and no test needs the driver."""
+    drafts = postgres_pair(error=error)
+    assert drafts.blanks == [f"{blank} in `stores` of postgres"]
+    assert f"# {error}\n    postgres:" in drafts.description
+    assert ("password: PASSWORD" in drafts.description) == (blank == "PASSWORD")
+    assert "write=True" not in drafts.tests
+    assert "leader()" not in drafts.tests
+
+
+def sentinel(error="", **facts):
+    programs = {"a": "redis-server *:1", "b": "redis-server *:1", "c": "redis-sentinel *:2"}
+    commands = {"healthy": {"c": TriedCommand("cli $X", error)}}
+    return Drafts(
+        TRIO, programs=programs, commands=commands, stores=[tried("redis", "ab")], **facts
+    )
+
+
+def test_a_node_without_data_keeps_its_command():
+    """One that fails becomes a blank, with the error and the command as comments."""
+    assert "    redis: [a, b, c]\n" in sentinel().description
+    assert "  healthy:\n    c: |-\n      cli $$X\n" in sentinel().description
+    drafts = sentinel("no\nsuch user")
+    assert drafts.blanks == ["COMMAND in `healthy` of c"]
+    assert "# no such user\n    #   cli $$X\n    c: COMMAND" in drafts.description
 
 
 @pytest.mark.parametrize(
@@ -120,10 +151,9 @@ def test_the_budget_allows_for_the_timers_of_the_store(program, budget_s):
 def test_each_store_gets_its_own_leader():
     """The tests name the group when there are several."""
     programs = {"a": "postgres", "b": "postgres", "c": "etcd", "edge": "etcd"}
-    commands = {"leader": {name: TriedCommand(program) for name, program in programs.items()}}
-    drafts = Drafts({"b:a": "turns", "edge:c": "turns"}, programs=programs, commands=commands)
+    drafts = with_keys({"b:a": "turns", "edge:c": "turns"}, programs)
     for group in ("postgres", "etcd"):
-        assert f"    {group}: |-\n      {group}\n" in drafts.description
+        assert f"    {group}:\n      kind: {group}\n" in drafts.description
         assert f'cluster.leader("{group}")' in drafts.tests
 
 
@@ -149,7 +179,7 @@ def test_an_unknown_store_gets_blanks_and_no_placeholder_for_a_check():
 def test_a_healthcheck_replaces_healthy():
     """That goes for each service by itself, and for a known command that has failed."""
     assert Drafts(PAIR, with_healthcheck=["a"]).blanks[0] == "COMMAND in `healthy` of b"
-    assert postgres_pair(failing="healthy", with_healthcheck=["a", "b"]).blanks == []
+    assert sentinel("no", with_healthcheck=["c"]).blanks == []
 
 
 def test_what_the_compose_file_has_is_used_and_left_out():
@@ -157,15 +187,14 @@ def test_what_the_compose_file_has_is_used_and_left_out():
     drafts = postgres_pair(hints={"groups": {"ring": ("b", "a")}, "checks": {"x": "y"}, **DATA})
     for key in ("groups", "checks", "write", "read"):
         assert f"{key}:" not in drafts.description
-    assert "  healthy:\n    ring:" in drafts.description
+    assert "  stores:\n    ring:" in drafts.description
     assert 'BitFlip("ring:ring", write=True)' in drafts.tests
     assert "wal-crc" not in drafts.tests
 
 
 def test_the_mixed_workload_meets_a_partition_before_any_damage():
     """etcd documents linearizability, so its test asserts that."""
-    drafts = with_keys(hints=DATA, with_volumes=["a", "b"], holders=["a"])
-    assert "\n  delete:\n    etcd: |-\n      ctl delete\n      $$KEY\n" in drafts.description
+    drafts = with_keys(with_volumes=["a", "b", "c"], holders=["a"])
     _, after = drafts.tests.split('Isolate(node, within="etcd"), workload="mixed"')
     for call in (LINEARIZABLE, "BitRot(", "write=True"):
         assert call in after
@@ -195,27 +224,9 @@ def test_a_single_server_gets_the_mixed_workload_with_a_kill():
     assert "neither cut off nor killed" in Drafts({}, unkillable={"blobs": "x"}, **server).omissions
 
 
-def test_one_failure_turns_put_get_and_delete_into_comments():
-    """They are no blanks, so the other tests can run."""
-    drafts = with_keys(failing=("get", "b"))
-    assert drafts.blanks == []
-    for key in ("put", "get", "delete"):
-        comment = f"denied\n  # {key}:\n  #   etcd: |-\n  #     ctl {key}\n  #     $$KEY\n"
-        assert comment in drafts.description
-    assert "mixed" not in drafts.tests
-    assert "`put` and `get` (denied)" in drafts.omissions
-
-
-def test_that_failure_does_not_affect_another_store():
-    """Both stand under the same key."""
-    drafts = with_keys(programs=ETCD | {"blobs": "postgres"}, failing=("put", "blobs"))
-    assert "\n  put:\n    etcd: |-\n      ctl put\n      $$KEY\n  #   blobs:" in drafts.description
-    assert drafts.tests.count("mixed") == 1
-
-
 def test_the_users_put_gets_no_drafted_delete():
     """That would acknowledge the delete of another key."""
-    assert "delete" not in with_keys(hints=KEYS).description
+    assert "delete" not in Drafts(PAIR, hints=KEYS).description
 
 
 def test_an_unknown_store_gets_the_mixed_test_once_it_has_the_commands():
