@@ -3,12 +3,16 @@ x-node: &node
   image: straybit-store:mariadb
   entrypoint: sh /start.sh
   configs: [{source: start, target: /start.sh}]
+  healthcheck:
+    test: mariadb --execute "show status like 'wsrep_local_state_comment'" | grep Synced
+    interval: 1s
+    start_period: 2m
   dns: 127.0.0.1
 
 services:
   galera-1: {<<: *node, environment: {IS_FIRST: "1"}}
-  galera-2: *node
-  galera-3: *node
+  galera-2: {<<: *node, depends_on: {galera-1: {condition: service_healthy}}}
+  galera-3: {<<: *node, depends_on: {galera-2: {condition: service_healthy}}}
 
 configs:
   start:
@@ -23,7 +27,7 @@ configs:
       fi
       if [ "$$IS_FIRST" ]; then
           mariadb-install-db --user=mysql --datadir=/data --skip-test-db >/dev/null
-          echo "create user root@'%'; grant all on *.* to root@'%';" >/tmp/first.sql
+          printf '%s\n' "create user root@'%';" "grant all on *.* to root@'%';" >/tmp/first.sql
           set -- "$$@" --wsrep-new-cluster --init-file=/tmp/first.sql
       fi
       exec mariadbd "$$@"

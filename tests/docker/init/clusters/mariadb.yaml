@@ -22,7 +22,8 @@ configs:
               echo "set sql_log_bin = 0;"
               echo "create user root@'%' identified by 'tulip-7Hq2';"
               echo "grant all on *.* to root@'%';"
-              [ -z "$$SOURCE" ] || echo "change master to master_host = '$$SOURCE', master_user = 'root', master_password = 'tulip-7Hq2', master_connect_retry = 1, master_use_gtid = slave_pos; start slave;"
+              [ -z "$$SOURCE" ] || echo "change master to master_host = '$$SOURCE', master_user = 'root', master_password = 'tulip-7Hq2', master_connect_retry = 1, master_use_gtid = slave_pos;"
+              [ -z "$$SOURCE" ] || echo "start slave;"
           } >/tmp/first.sql
           set -- "$$@" --init-file=/tmp/first.sql
       fi

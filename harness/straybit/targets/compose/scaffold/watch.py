@@ -9,6 +9,7 @@ from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.errors import TargetError
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.description.hints import Hints, S3Hint
@@ -143,6 +144,11 @@ class _Watch:
             self._tryout.send_traffic()
             LIVE.pause(TRAFFIC_INTERVAL_S)
         self._services.forget_finished()
+        for service in sorted(self._matches.keys() - self._images().keys()):
+            raise TargetError(
+                f"{service} has exited without any fault. If attaching has disturbed its start, "
+                "give it a `healthcheck`, which straybit waits for. See `docker compose logs`."
+            )
 
     def _images(self) -> dict[str, str]:
         services = self._services
