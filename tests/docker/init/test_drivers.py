@@ -62,6 +62,7 @@ def test_its_own_program_confirms_the_driver(project, name):
     draft_suite(project, name, is_running=True)
     with start_target(Compose(project.description)) as system:
         cluster = cluster_of(system)
+        system.trials.budgets = {"recovered": 90}  # Galera first waits for the old node
         (store,) = system.data.stores
         leader = cluster.leader() if store.nodes_with(Kind.LEADER) else min(store.nodes)
         with store.connection(leader) as driver:
@@ -80,7 +81,7 @@ def test_its_own_program_confirms_the_driver(project, name):
             with store.connection(victim) as driver, pytest.raises(RefusedError):
                 driver.put("refused", VALUE)
             trial.watch(2)
-        trial.expect_recovered(within_s=90)
+        trial.expect_recovered()
         assert sum(operation.is_ok for operation in trial.history.log) > 500
         leader = cluster.leader() if store.nodes_with(Kind.LEADER) else leader
 

@@ -2,6 +2,8 @@
 
 import pytest
 
+from .drafting import prepare
+
 pytestmark = pytest.mark.docker
 
 COMPOSE = """
@@ -55,6 +57,15 @@ def test_swap(cluster):
         trial.watch(1)
     trial.expect_recovered()
 """
+KILL_MINIO = """
+from straybit import Kill
+
+
+def test_kill(cluster):
+    with cluster.trial(Kill("minio")) as trial:
+        trial.watch(1)
+    trial.expect_recovered()
+"""
 PYTEST = "pytest test_it.py --straybit-target=compose.yaml"
 
 
@@ -69,6 +80,14 @@ def test_nodes_that_swap_their_addresses_keep_their_clients(project):
     output = project.run(PYTEST)
     assert "acknowledged writes are intact, read through 3 nodes" in output
     assert "straybit_" not in keys_in(project, "a") + keys_in(project, "b")
+
+
+def test_s3_needs_no_published_port(project):
+    """Its uploads go on after a restart."""
+    text = prepare(project, "minio-alone")
+    project.compose_file.write_text(text)
+    (project.folder / "test_it.py").write_text(KILL_MINIO)
+    assert "acknowledged writes are intact" in project.run(PYTEST)
 
 
 def test_a_failed_test_leaves_the_data(project):
