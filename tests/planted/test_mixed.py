@@ -119,7 +119,7 @@ def test_other_trials_have_no_hot_keys(simulated, nodes):
     assert Origin.MIXED not in {operation.origin for operation in trial.history.log}
     with pytest.raises(UnsupportedError, match='workload="mixed"'):
         trial.expect_linearizable()
-    with pytest.raises(UnsupportedError, match="needs `s3`, or `put` and `get`"):
+    with pytest.raises(UnsupportedError, match="needs `stores`, `s3`, or `put` and `get`"):
         simulated.trial(workload="mixed")
     with pytest.raises(UnsupportedError, match="no workload 'mxied'"):
         simulated.trial(workload="mxied")
