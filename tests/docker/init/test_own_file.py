@@ -77,16 +77,13 @@ def test_only_the_drafted_test_skips_itself_without_permission(project):
 def test_blanks_are_filled_in_and_give_more_tests(project):
     """The password is in no variable, so `init` cannot log in."""
     project.start(REDIS.format(options="--requirepass tulip-7Hq2"))
-    assert "COMMAND in `write` of db: `login` failed in db: NOAUTH" in project.init()
+    assert "PASSWORD in `stores` of db: db rejects the login" in project.init()
     assert "tulip" not in project.description.read_text()
     assert "BitRot" not in project.tests.read_text()
-    assert "has 2 mistakes" in project.run("pytest chaos-tests", exit_codes=[1])
+    assert "db rejects the login" in project.run("pytest chaos-tests", exit_codes=[1])
 
-    client = "redis-cli -e -a tulip-7Hq2"
+    project.edit("PASSWORD", "tulip-7Hq2")
     text = project.description.read_text()
-    text = text.replace("COMMAND", f"{client} sadd ids $$ID && {client} save", 1)
-    text = text.replace("COMMAND", f"{client} smembers ids")
-    project.description.write_text(text)
     project.tests.unlink()
     project.init()
     assert project.description.read_text() == text
