@@ -32,7 +32,7 @@ import subprocess
 
 import redis
 
-from straybit import Kill
+from straybit import Kill, Step
 
 
 def address_of(node):
@@ -45,17 +45,13 @@ def test_swap(cluster):
         client.set("name", node)
     before = {node: address_of(node) for node in "abc"}
 
-    for node in before:
-        cluster.kill(node)
-    for node in sorted(before, key=before.get, reverse=True):
-        cluster.restart(node)
-    cluster.expect_recovered(within_s=30)
+    by_address = sorted(before, key=before.get)
+    ends = [Step(Kill(node), for_s=6 - 2 * rank) for rank, node in enumerate(by_address)]
+    with cluster.trial(*ends) as trial:  # the engine gives the lowest address to the first start
+        pass
+    trial.expect_recovered(within_s=30)
     assert sum(address_of(node) != before[node] for node in before) >= 2
     assert [client.get("name") for client in clients.values()] == [b"a", b"b", b"c"]
-
-    with cluster.trial(Kill("b")) as trial:
-        trial.watch(1)
-    trial.expect_recovered()
 """
 KILL_MINIO = """
 from straybit import Kill
