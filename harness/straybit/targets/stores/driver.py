@@ -96,6 +96,10 @@ class Driver(Connection, Generic[S, C]):
     def remove_data(self) -> None:
         """Remove all that this run has written. Only a leader is asked."""
 
+    def save_folder(self) -> str:
+        """Return the folder to which a node will write, when it stops, what is in no file yet."""
+        return ""
+
     # -- requests ----------------------------------------------------------------------------------
 
     @contextmanager

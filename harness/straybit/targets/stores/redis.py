@@ -222,6 +222,12 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
             for name in names:  # one at a time, since their slots differ
                 self.ask("UNLINK", name)
 
+    def save_folder(self) -> str:
+        """See Driver."""
+        _, schedule = self.ask("CONFIG", "GET", "save")
+        _, folder = self.ask("CONFIG", "GET", "dir")
+        return str(folder, errors="replace") if schedule else ""
+
     def _text(self, *words: str) -> str:
         return str(self.ask(*words), errors="replace")
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from functools import partial
+from pathlib import PurePosixPath
 from typing import Any
 
 from straybit.backends.clock import LIVE
@@ -18,6 +19,7 @@ from straybit.chaos.workload.stores.pool import ConnectionPool
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.quoting import gate
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.node_names import node_of
 from straybit.targets.stores.catalog import driver_for
 from straybit.targets.stores.driver import ABSENT_KEY, KINDS, Driver, FollowerError, LoginError
@@ -137,6 +139,17 @@ class DrivenStore:
     def has_leader(self) -> bool:
         """Return False if several nodes are all equal, as under Galera."""
         return len(self._nodes) == 1 or bool(self._errors_of(lambda one: one.require_leader()))
+
+    def saves_to_volume(self, container: str) -> bool:
+        """Return whether a node says that it will save its data in a volume when it stops."""
+        try:
+            with self._probing(node_of(container, list(self._services))) as driver:
+                folder = PurePosixPath(driver.save_folder())
+        except OSError:
+            return False
+        mounts = mounts_of(self._services.details[container])
+        around = [point for point in mounts if folder.is_relative_to(point)]
+        return bool(around and mounts[max(around, key=len)])
 
     def new_store(self) -> Store:
         """Return it as the workloads use it. Its nodes must work."""

@@ -76,6 +76,11 @@ class DriverTryout:
         has_leader = len(driven.containers) > 1 and driven.has_leader()
         return replace(tried, error="".join(problems[:1]), has_leader=has_leader)
 
+    def saving_to_volumes(self) -> set[str]:
+        """Return the containers that will write their data to a volume when they stop."""
+        working = [driven for tried, driven in self._tried.values() if driven and not tried.error]
+        return {name for one in working for name in one.containers if one.saves_to_volume(name)}
+
     def close(self) -> None:
         """Remove the data, and close the connections."""
         self._cleanup.close()

@@ -42,9 +42,7 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     A node has the first role whose `process` matches the start of a command line, without the
     program's folder, and whose `reply` is in the output of `login`. Named groups become variables.
 
-    A role that keeps data has `files`. If it may write them only when it stops, the command
-    `saves_to` prints their folder in its last line, and fails if the node saves nothing.
-    If even a stop may not write them, the command `flush` does.
+    A role that keeps data has `files`. If even a stop may not write them, the command `flush` does.
     """
 
     name: str
@@ -56,7 +54,6 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     traffic: str = ""
     notes: dict[str, str] = {}
     files: tuple[DataFiles, ...] = ()
-    saves_to: str = ""
     flush: str = ""
 
 

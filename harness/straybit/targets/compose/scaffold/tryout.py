@@ -7,7 +7,6 @@ import secrets
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
-from pathlib import PurePosixPath
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
@@ -20,7 +19,6 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND
-from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.evidence.data_commands import CommandConnection
 from straybit.targets.compose.scaffold.recognition import (
     RETRY_INTERVAL_S,
@@ -85,20 +83,6 @@ class CommandTryout:
         if not keys:
             raise BackendError(f"`read` in {name} printed no id that `write` has stored")
         self.shown[name] = values[keys[0]]
-
-    def saves_to_volume(self, name: str) -> bool:
-        """Return whether a node says that it will save its data in a volume when it stops."""
-        node = self._nodes.get(name)
-        if not (node and node.match.role.saves_to):
-            return False
-        try:
-            output = self._run("saves_to", name, node.command(node.match.role.saves_to))
-        except BackendError:
-            return False
-        folder = PurePosixPath(output.strip().rpartition("\n")[2])
-        mounts = mounts_of(self._services.details[name])
-        around = [point for point in mounts if folder.is_relative_to(point)]
-        return bool(around and mounts[max(around, key=len)])
 
     # -- the other commands ------------------------------------------------------------------------
 

@@ -248,7 +248,7 @@ class _Watch:
         for service in working[:1]:
             ids.update(s3_tryout.upload_samples(self._host.s3_endpoints, service))
 
-        holders = set(filter(self._tryout.saves_to_volume, shown.keys() & with_volumes))
+        holders = self._drivers.saving_to_volumes().intersection(with_volumes)
         if ids:
             self._say("Looking for the new data in the volumes.")
         for id in ids:

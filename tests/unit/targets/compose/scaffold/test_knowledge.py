@@ -60,7 +60,7 @@ def test_every_command_is_a_valid_script(store):
                 match = RoleMatch(store, role, variables).with_variables(count=count)
                 match = match.with_variables(client=match.render(client))
                 scripts += map(
-                    match.render, [store.login, role.login, role.saves_to, role.flush, *templates]
+                    match.render, [store.login, role.login, role.flush, *templates]
                 )
     for script in set(scripts):
         assert subprocess.run(["sh", "-n", "-c", script], check=False).returncode == 0, script
