@@ -53,6 +53,8 @@ VERDICTS = {
     "sentinel": {KILL: f"{INTACT}|{LOST}", CUT: LOST, MIXED: LOST, ROT: WRONG, WRITE: WRONG},
     "valkey-cluster": {KILL: f"{INTACT}|{LOST}", CUT: LOST, MIXED: LOST, ROT: WRONG, WRITE: WRONG},
     "postgres": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: LOST},
+    "mariadb": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: DETECTED},
+    "galera": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: INTACT},
     "mongodb": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: INTACT},
     "consul": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: WRONG, WRITE: WRONG},
     "seaweedfs": {
@@ -75,7 +77,7 @@ VERDICTS = {
 }
 # Stores that sync on a timer may just have done so. Without any sync, files may also be broken.
 AFTER_POWER_LOSS = {
-    **dict.fromkeys(["etcd", "postgres", "mongodb", "consul"], INTACT),
+    **dict.fromkeys(["etcd", "postgres", "mariadb", "galera", "mongodb", "consul"], INTACT),
     **dict.fromkeys(["redis", "sentinel", "valkey-cluster", "minio"], f"{INTACT}|{LOST}"),
     **dict.fromkeys(["garage", "seaweedfs"], "failed [A-Z]+"),
 }

@@ -198,8 +198,8 @@ class ComposeSystem(InstrumentedSystem):
         if not (sees_damage or self._has_announced_blindness):
             self._has_announced_blindness = True
             announce(
-                "x-straybit has no `traffic`, `state` or `s3`, and no client writes any data, "
-                "so damage cannot be seen."
+                "x-straybit has no `stores`, `traffic`, `state` or `s3`, and no client writes "
+                "any data, so damage cannot be seen."
             )
 
     def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
