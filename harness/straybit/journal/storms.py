@@ -49,6 +49,8 @@ class StormRound(msgspec.Struct, frozen=True, kw_only=True):
     plan: str
     kinds: tuple[str, ...] = ()
     """The kinds in its plan; none for a round without a fault, or that never began."""
+    is_quick: bool = False
+    """Whether it only has kills whose nodes start again at once."""
     verdict: RoundVerdict
     reason: str = ""
     trial: str = ""

@@ -5,6 +5,7 @@ After SIGTERM, there may be only seconds to write the report, so little work is 
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -106,7 +107,7 @@ class StormRecorder(StormWatcher):
     def _spool_history(self) -> None:
         trial, self._running = self._running, None
         if trial is not None and trial.begun and not self.spool.add_history(trial.history):
-            self.unspooled.append(trial.history)
+            self.unspooled.append(copy.copy(trial.history))  # the storm takes its log away
 
     def _record_data(self, storm: StormRecord, history: TrialHistory) -> DataCheck:
         round_ = storm.rounds[-1]

@@ -11,7 +11,7 @@ def find_split_writes(store: StoreLog) -> dict[str, set[str]]:
     layout = store.layout
     if not layout.replicates_one_log:
         return {}
-    doubtful = {key for key, put in store.puts.items() if put.status is Status.UNKNOWN}
+    doubtful = {key for key, put in store.due.items() if put.status is Status.UNKNOWN}
     shown = {
         node: store.last_answers(node, doubtful)
         for node, reading in store.audit.items()

@@ -64,10 +64,17 @@ class StoreLog:
         return [put for put in self.puts.values() if put.invoked >= self.layout.first_event]
 
     @cached_property
+    def due(self) -> dict[str, Operation]:
+        """The writes that have ended in time for the audit."""
+        if (until := self.layout.owed_until) is None:
+            return self.puts
+        return {key: put for key, put in self.puts.items() if put.completed < until}
+
+    @cached_property
     def promised(self) -> dict[str, Operation]:
         """The writes that must be there, including those of earlier trials."""
         deleted = set(self.layout.deleted)
-        return {key: put for key, put in self.puts.items() if put.is_ok and key not in deleted}
+        return {key: put for key, put in self.due.items() if put.is_ok and key not in deleted}
 
     @cached_property
     def values(self) -> dict[str, str | None]:

@@ -178,6 +178,10 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     """The age at which a write may expire."""
     first_event: int = 0
     """Writes that were invoked before this are from an earlier trial."""
+    owed_until: int | None = None
+    """In a storm, the event from which writes end too late for this round. The next has them."""
+    swept: int = 0
+    """How many keys of earlier rounds were read and found intact, and so are not in the log."""
     last_audit: int | None = None
     """The event with which the last reading of all writes through every node began."""
     overdue_from: int | None = None

@@ -32,8 +32,6 @@ class KindCoverage:
         return max((recovery.at_most_s for recovery in self.recoveries), default=None)
 
     def __str__(self) -> str:
-        if not self.applied:
-            return "not reached"
         text = (
             f"{self.with_receipt} of {self.applied} with a receipt, "
             f"for up to {format_duration(self.longest_s)}"
@@ -71,14 +69,23 @@ def untimed_rounds(storm: StormRecord) -> dict[int, str]:
     return {one.number: one.why_untimed for one in passed if one.why_untimed}
 
 
+def telling_rounds(storm: StormRecord) -> list[int]:
+    """Return the rounds with faults. Quick kills would outvote the others, so they count alone."""
+    with_faults = [round_ for round_ in storm.rounds if round_.kinds]
+    long = [round_ for round_ in with_faults if not round_.is_quick]
+    return [round_.number for round_ in long or with_faults]
+
+
 def describe_majority(storm: StormRecord, reasons: Mapping[int, str], predicate: str) -> str:
-    """Return a sentence if most rounds with faults have one of these reasons, and else ""."""
-    numbers = [round_.number for round_ in storm.rounds if round_.kinds]
+    """Return a sentence if most of the `telling_rounds` have one of these reasons, and else ""."""
+    numbers = telling_rounds(storm)
     affected = [number for number in numbers if number in reasons]
     if 2 * len(affected) <= len(numbers):
         return ""
+    is_all = len(numbers) == sum(bool(round_.kinds) for round_ in storm.rounds)
+    faults = "faults" if is_all else "long faults"
     return (
-        f"{len(affected)} of {len(numbers)} rounds with faults {predicate}. "
+        f"{len(affected)} of {len(numbers)} rounds with {faults} {predicate}. "
         f"In round {affected[0]}: {reasons[affected[0]]}"
     )
 
@@ -86,17 +93,37 @@ def describe_majority(storm: StormRecord, reasons: Mapping[int, str], predicate:
 def describe_storm(storm: StormRecord) -> Iterator[str]:
     """Yield the lines that say what a storm has covered."""
     yield _describe_rounds(storm)
-    succeeded = sum(round_.succeeded for round_ in storm.rounds)
-    if total := succeeded + sum(round_.failed for round_ in storm.rounds):
-        yield f"{succeeded:,} of {total:,} operations succeeded"
-    for kind, coverage in coverage_by_kind(storm).items():
-        yield f"{kind}: {coverage}"
+    if effort := describe_effort(storm):
+        yield effort
+    by_kind = coverage_by_kind(storm)
+    for kind, coverage in by_kind.items():
+        if coverage.applied:
+            yield f"{kind}: {coverage}"
+    if unreached := [kind for kind, coverage in by_kind.items() if not coverage.applied]:
+        yield f"not reached: {', '.join(unreached)}"
     for subject, reason in storm.left_out.items():
         yield f"{subject}: left out: {reason}"
     for number, reason in unproven_rounds(storm).items():
         yield f"round {number} proves nothing: {reason.splitlines()[0]}"
     if untimed := list(untimed_rounds(storm)):
         yield f"no recovery was timed in {_name_rounds(untimed)}: no probe noticed some outage"
+
+
+def describe_effort(storm: StormRecord) -> str:
+    """Return one line with the numbers of faults and operations, or "" if there were none."""
+    faults = sum(len(round_.faults) for round_ in storm.rounds)
+    succeeded = sum(round_.succeeded for round_ in storm.rounds)
+    operations = succeeded + sum(round_.failed for round_ in storm.rounds)
+    if not operations:
+        return _count(faults, "fault") if faults else ""
+    return (
+        f"{_count(faults, 'fault')} under {_count(operations, 'operation')}, "
+        f"of which {succeeded:,} succeeded"
+    )
+
+
+def _count(number: int, noun: str) -> str:
+    return f"1 {noun}" if number == 1 else f"{number:,} {noun}s"
 
 
 def _describe_rounds(storm: StormRecord) -> str:

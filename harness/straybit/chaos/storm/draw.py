@@ -6,12 +6,16 @@ Each kind of fault first comes alone, so that simple defects get simple explanat
 Then each follows a restart, because a node that has just returned knows the least.
 After that, rounds have one to three faults of any kind.
 
+Some defects need no second fault, but a kill at one rare moment. So *quick kills*, which start
+their nodes again at once, come before all these rounds, and between the later ones.
+
 Choices come from shuffled decks. With dice, a short storm would repeat some, and miss others.
 Nodes are drawn as positions in a list that begins with the leader, whoever that is by then.
 """
 
 from __future__ import annotations
 
+import itertools
 import random
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -25,6 +29,10 @@ T = TypeVar("T")
 LEAD_IN_S = 1
 """How long the workload runs before the first fault, and after a node is back."""
 ROUND_SIZES = (1, 2, 2, 2, 3)
+QUICK_AIMS = (Aim.LEADER, Aim.NODE, Aim.EVERYBODY)
+QUICK_LEAD_IN_S = (0.2, 0.4, 0.6)
+QUICK_KILLS = 18
+"""How many come for each round of all kinds: three in a row, if there are six kinds."""
 
 
 @dataclass(frozen=True)
@@ -37,6 +45,8 @@ class DrawnStep:
     for_s: float
     seed: int
     when_back: bool = False
+    is_introduction: bool = False
+    """Whether it has served its purpose once the store has replaced its leader."""
 
     @property
     def until_s(self) -> float:
@@ -59,13 +69,37 @@ def draw_rounds(
     node_count: int,
     hold_s: Sequence[float],
     first: Collection[FaultKind] = (),
+    quick: FaultKind | None = None,
 ) -> Iterator[list[DrawnStep]]:
-    """Yield rounds without end. The kinds in `first` come before the others."""
+    """Yield rounds without end. The kinds in `first` come before the others.
+
+    `quick` is the kind of the quick kills, if there are to be any.
+    """
     dice = random.Random(seed)
     drawer = _Drawer(dice, kinds, node_count, hold_s)
-    for kind in sorted(dice.sample(kinds, len(kinds)), key=lambda kind: kind not in first):
-        yield [drawer.introduce(kind)]
+    order = sorted(dice.sample(kinds, len(kinds)), key=lambda kind: kind is quick)
+    early = [kind for kind in order if kind in first and kind is not quick]
+    kills = _quick_kills(random.Random(f"quick {seed}"), quick, node_count) if quick else ()
 
+    yield from ([drawer.introduce(kind)] for kind in early)
+    yield from itertools.islice(kills, len(QUICK_AIMS))
+    yield from ([drawer.introduce(kind)] for kind in order if kind not in early)
+    for steps in _combinations(dice, drawer, kinds):
+        yield from itertools.islice(kills, max(len(QUICK_AIMS), QUICK_KILLS // len(kinds)))
+        yield steps
+
+
+def _quick_kills(
+    dice: random.Random, kind: FaultKind, node_count: int
+) -> Iterator[list[DrawnStep]]:
+    drawer = _Drawer(dice, [kind], node_count, [0])
+    for aim, at_s in zip(_deck(dice, QUICK_AIMS), _deck(dice, QUICK_LEAD_IN_S), strict=False):
+        yield [drawer.aimed(kind, aim, at_s)]
+
+
+def _combinations(
+    dice: random.Random, drawer: _Drawer, kinds: Sequence[FaultKind]
+) -> Iterator[list[DrawnStep]]:
     combinable = [kind for kind in kinds if not kind.is_solo]
     if restarting := [kind for kind in combinable if kind.stops]:
         for kind in dice.sample(combinable, len(combinable)):
@@ -105,7 +139,12 @@ class _Drawer:
     def introduce(self, kind: FaultKind) -> DrawnStep:
         """Return the first fault of a kind."""
         for_s = self._hold_s[-1] if kind.provokes_failover else self._usual_s
-        return self._step(kind, self._victims(kind.aims[0]), LEAD_IN_S, for_s)
+        step = self._step(kind, self._victims(kind.aims[0]), LEAD_IN_S, for_s)
+        return replace(step, is_introduction=True)
+
+    def aimed(self, kind: FaultKind, aim: Aim, at_s: float) -> DrawnStep:
+        """Return a fault with any of the times."""
+        return self._step(kind, self._victims(aim), at_s, next(self._holds[kind]))
 
     def after_restart(self, restarting: FaultKind, kind: FaultKind) -> list[DrawnStep]:
         """Return a quick restart of one node, and then a fault of another."""
@@ -147,8 +186,7 @@ class _Drawer:
         ]
 
     def _any_step(self, kind: FaultKind, at_s: float) -> DrawnStep:
-        victims = self._victims(next(self._aims[kind]))
-        return self._step(kind, victims, at_s, next(self._holds[kind]))
+        return self.aimed(kind, next(self._aims[kind]), at_s)
 
     def _step(
         self, kind: FaultKind, victims: Sequence[int], at_s: float, for_s: float

@@ -7,13 +7,15 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
+from straybit.chaos.faults.host_faults import Kill
 from straybit.chaos.faults.plan import Step, bind
 from straybit.chaos.faults.split import Split
 from straybit.chaos.site import Site
 from straybit.chaos.storm.draw import DrawnStep, draw_rounds
-from straybit.chaos.storm.kinds import DEFAULT_FAULTS, FaultKind, Values, kind_of
+from straybit.chaos.storm.failover import Failover
+from straybit.chaos.storm.kinds import DEFAULT_FAULTS, KINDS, FaultKind, Values, kind_of
 from straybit.chaos.storm.source import PlanSource, positions_as_source
-from straybit.chaos.storm.value import Plan, Storm
+from straybit.chaos.storm.value import HOLD_S, Plan, Storm
 from straybit_faults.flip import FlipIdError
 
 
@@ -24,6 +26,14 @@ class RoundPlan:
     steps: Sequence[Step] = ()
     source: PlanSource | None = None
     kinds: Collection[FaultKind] = ()
+    failover: Failover | None = None
+    """The step ends early once this has happened."""
+
+    @property
+    def is_quick(self) -> bool:
+        """Whether it only has kills whose nodes start again at once."""
+        are_quick = (isinstance(step.fault, Kill) and step.for_s == 0 for step in self.steps)
+        return bool(self.steps) and all(are_quick)
 
 
 def repeat_plan(plan: Plan | Callable[[], Plan]) -> Iterator[RoundPlan]:
@@ -44,6 +54,7 @@ class DrawnPlans:
     def __init__(self, storm: Storm, site: Site) -> None:
         self._site = site
         self._hold_s = storm.hold_s
+        self._chooses_times = storm.hold_s is HOLD_S
         self._had_leader = False
         self.nodes = site.single_nodes(storm.nodes or site.described_nodes() or site.nodes())
         self.named = list(dict.fromkeys(map(kind_of, storm.named_faults)))
@@ -87,11 +98,20 @@ class DrawnPlans:
                     if fault.needs_preparation:
                         fault.prepare()
 
-    def draw(self, seed: int) -> Iterator[RoundPlan]:
-        """Yield plans without end. Each is aimed at the leader of that moment."""
+    def draw(self, seed: int, *, counts_rounds: bool) -> Iterator[RoundPlan]:
+        """Yield plans without end. Each is aimed at the leader of that moment.
+
+        If the storm `counts_rounds` instead of seconds, it spends none of them on quick kills.
+        """
         kinds = list(self.victims)
+        has_quick_kills = KINDS[Kill] in kinds and self._chooses_times and not counts_rounds
         rounds = draw_rounds(
-            seed, kinds, node_count=len(self.nodes), hold_s=self._hold_s, first=self.named
+            seed,
+            kinds,
+            node_count=len(self.nodes),
+            hold_s=self._hold_s,
+            first=self.named,
+            quick=KINDS[Kill] if has_quick_kills else None,
         )
         for drawn in rounds:
             leader = self._find_leader()
@@ -108,7 +128,17 @@ class DrawnPlans:
             splits = [step.fault for step in steps if isinstance(step.fault, Split)]
             # In the model of S3, not all nodes have a link to each other.
             if all(split.links_on(self._site) for split in splits):
-                yield RoundPlan(steps, source, [step.kind for step in drawn])
+                failover = self._failover_after(possible[0], order) if leader else None
+                yield RoundPlan(steps, source, [step.kind for step in drawn], failover)
+
+    def _failover_after(self, step: DrawnStep, order: Sequence[str]) -> Failover | None:
+        """Return what may end a step early. Faults that the test has named keep their time."""
+        may_end = step.is_introduction and self._chooses_times and step.kind not in self.named
+        if not may_end or 0 not in step.victims:
+            return None
+        victims = [order[position] for position in step.victims]
+        store = self._site.store_with_leader(self.nodes)
+        return Failover(store, self._site.clock, victims=victims)
 
     def _find_leader(self) -> str:
         try:

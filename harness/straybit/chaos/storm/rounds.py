@@ -11,9 +11,12 @@ from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import choose_retry, host_problems
 from straybit.chaos.errors import InvalidTrial, LateHarmError, Retry, TargetError
 from straybit.chaos.faults.plan import Step, bind
+from straybit.chaos.history.packing import pack, unpack
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.site import Site
+from straybit.chaos.steady import PROBES
 from straybit.chaos.storm.kinds import name_of_kind
+from straybit.chaos.storm.plans import RoundPlan
 from straybit.chaos.storm.source import describe_plan
 from straybit.chaos.storm.verdicts import find_gaps, judge_round
 from straybit.chaos.trial.deadline import Deadline
@@ -22,8 +25,12 @@ from straybit.chaos.trial.trials import Trials
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
 from straybit.quoting import gate
 
-CALM_S = 3.0
+CALM_S = 1.0
 """How long the workload runs in a round without a fault."""
+UNTIMED_S = 3.0
+"""How long the faults of a test's own plan last, if it has no times."""
+QUICK_PROBES = 2
+"""How many good probes in a row follow a quick kill. The next round soon shows a relapse."""
 FIRST_PAUSE_S = 2.0
 """The pause after a round that could not begin. It doubles each time."""
 
@@ -39,8 +46,8 @@ class Rounds:
         trials: Trials,
         new_trial: Callable[[Sequence[Step], str], Trial],
     ) -> None:
-        self.histories: dict[int, TrialHistory] = {}
-        """The history of each round that has run to its end, by its number."""
+        self._histories: dict[int, TrialHistory] = {}
+        self._packed_logs: dict[int, bytes] = {}
         self.retry = Retry.NEVER
         """Whether slower motion could give the rounds without a verdict one."""
         self._record = record
@@ -49,19 +56,39 @@ class Rounds:
         self._new_trial = new_trial
         self._exit_count: int | None = None
 
-    def play(self, steps: Sequence[Step], review: Callable[[TrialHistory], str]) -> StormRound:
+    @property
+    def finished(self) -> list[int]:
+        """The numbers of the rounds that have run to their end."""
+        return list(self._histories)
+
+    def history_of(self, number: int) -> TrialHistory:
+        """Return the whole history of one of these."""
+        history = self._histories[number]
+        if number not in self._packed_logs:
+            return history
+        return msgspec.structs.replace(history, log=unpack(self._packed_logs[number]))
+
+    def _pack_last_log(self) -> None:
+        """The test keeps each trial, and the logs of a long storm would fill the memory."""
+        number = max(self._histories, default=None)
+        if number is not None and number not in self._packed_logs:
+            self._packed_logs[number] = pack(self._histories[number].log)
+            self._histories[number].log = []
+
+    def play(self, plan: RoundPlan, review: Callable[[TrialHistory], str]) -> StormRound:
         """Run a round. `review` returns how its history fails an expectation, if it does.
 
         Raises LateHarmError if the system has broken since the previous round,
         and InvalidTrial if the storm cannot go on.
         """
+        self._pack_last_log()
         clock = self._site.clock
         began = clock.now()
         had_faults = any(one.faults for one in self._record.rounds)
         pause_s = FIRST_PAUSE_S
         with self._trials.system.backend.watch_host() as host:
             deadline = Deadline.under(host, clock, self._record.budget_s)
-            while (round_ := self._attempt(steps, review)).number not in self.histories:
+            while (round_ := self._attempt(plan, review)).number not in self._histories:
                 if not had_faults or self._has_other_cause(began, load=host.excuse):
                     raise InvalidTrial(
                         f"round {round_.number} could not begin: {round_.reason}",
@@ -80,7 +107,7 @@ class Rounds:
         """Return whether a limit or the machine may keep a round from beginning."""
         system = self._site.system
         assert system is not None, "rounds have run on it"
-        last = self.histories[max(self.histories)]
+        last = self._histories[max(self._histories)]
         return bool(
             (load and last.traits.collapses_under_load)
             or host_problems(last)
@@ -89,25 +116,32 @@ class Rounds:
             or any(store.quota.times_full for store in self._site.stores())
         )
 
-    def _attempt(self, steps: Sequence[Step], review: Callable[[TrialHistory], str]) -> StormRound:
+    def _attempt(self, plan: RoundPlan, review: Callable[[TrialHistory], str]) -> StormRound:
         record = self._record
         number = len(record.rounds) + 1
-        plan = gate.mask(describe_plan(steps))
+        steps = plan.steps
+        title = gate.mask(describe_plan(steps))
+        if plan.failover:
+            title += ", or until a failover"
         kinds = self._kinds_by_name(steps)
-        trial = self._new_trial(steps, f"round {number}: {plan}")
+        trial = self._new_trial(steps, f"round {number}: {title}")
         trial.budgets["recovered"] = record.budget_s
         round_ = StormRound(
             number=number,
-            plan=plan,
+            plan=title,
+            is_quick=plan.is_quick,
             kinds=tuple(dict.fromkeys(kinds.values())),
             verdict=RoundVerdict.UNPROVEN,
             trial=trial.id,
             at_s=self.elapsed_s(),
         )
-        self._trials.storm_watcher.round_began(record, plan)
+        self._trials.storm_watcher.round_began(record, title)
         try:
-            is_timed = any(step.at_s or step.for_s for step in steps)
-            trial.play_round(watch_s=0 if is_timed else CALM_S)
+            trial.play_round(
+                watch_s=_time_to_watch(plan),
+                steady_rounds=QUICK_PROBES if plan.is_quick else PROBES,
+                may_end=lambda: plan.failover is not None and plan.failover.has_happened(),
+            )
         except InvalidTrial as error:
             was_unready = trial.history.unsteady or isinstance(error, TargetError)
             if trial.history.faults or not was_unready:
@@ -116,7 +150,7 @@ class Rounds:
             return self._add(msgspec.structs.replace(round_, kinds=(), reason=reason), trial)
 
         self._require_no_exit_before(trial.history)
-        self.histories[number] = trial.history
+        self._histories[number] = trial.history
         findings = TrialFindings(trial.history)
         record.left_out.update(find_gaps(findings))
         round_ = judge_round(round_, findings, kinds=kinds, zero=record.began)
@@ -168,3 +202,10 @@ class Rounds:
                 f"of the storm: {harm}",
                 retry=self.retry,
             )
+
+
+def _time_to_watch(plan: RoundPlan) -> float:
+    if not plan.steps:
+        return CALM_S
+    is_timed = any(step.at_s or step.for_s for step in plan.steps)
+    return 0 if is_timed else UNTIMED_S

@@ -11,6 +11,8 @@ from straybit.exports import MODULE_OF
 from straybit_faults.flip import Flip
 
 REPETITIONS = 10
+QUICK_REPETITIONS = 100
+"""The same for a quick kill, which has to hit a rare moment."""
 
 _TEST = """\
 {imports}
@@ -60,7 +62,13 @@ def positions_as_source(count: int) -> list[str]:
 
 
 def write_test(
-    plan: PlanSource, number: int, *, budget_s: float, expectations: Collection[str], options: str
+    plan: PlanSource,
+    number: int,
+    *,
+    budget_s: float,
+    expectations: Collection[str],
+    options: str,
+    repetitions: int = REPETITIONS,
 ) -> str:
     """Return a module with one test. `expectations` are methods, and `options` are source."""
     steps = "\n".join(f"{_write_step(step)}," for step in plan.steps)
@@ -75,7 +83,7 @@ def write_test(
         imports=_write_imports(plan.steps),
         number=number,
         plan=_indent(definition, 1),
-        rounds=REPETITIONS,
+        rounds=repetitions,
         budget_s=budget_s,
         options=options,
         body=_indent(calls or "pass", 2),
@@ -107,9 +115,14 @@ def describe_plan(steps: Sequence[Step]) -> str:
     """Return one line, such as `Kill(host='a') for 1 s; when back, Pause(host='b') for 5 s`."""
     text = ""
     for previous, step in zip([None, *steps], steps, strict=False):
-        duration = "" if step.for_s is None else f" for {step.for_s:g} s"
-        text += f"{_conjunction(previous, step)}{step.fault}{duration}"
+        text += f"{_conjunction(previous, step)}{step.fault}{_duration(step)}"
     return text or "no fault"
+
+
+def _duration(step: Step) -> str:
+    if step.for_s is None:
+        return ""
+    return f" for {step.for_s:g} s" if step.for_s else " for a moment"
 
 
 def _conjunction(previous: Step | None, step: Step) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import random
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from types import TracebackType
@@ -18,9 +19,10 @@ from straybit.chaos.faults.plan import Step
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.site import Site
 from straybit.chaos.storm.coverage import describe_majority, unproven_rounds, untimed_rounds
+from straybit.chaos.storm.kinds import FaultKind
 from straybit.chaos.storm.plans import DrawnPlans, RoundPlan, repeat_plan
 from straybit.chaos.storm.rounds import Rounds
-from straybit.chaos.storm.source import REPETITIONS, write_test
+from straybit.chaos.storm.source import QUICK_REPETITIONS, REPETITIONS, write_test
 from straybit.chaos.storm.value import DEFAULT_SECONDS, Storm
 from straybit.chaos.storm.verdicts import recovery_verdict
 from straybit.chaos.trial import data_expectations
@@ -28,7 +30,7 @@ from straybit.chaos.trial.audit import MIN_CATCH_UP_S
 from straybit.chaos.trial.budgets import budgets_with, to_seconds
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
-from straybit.chaos.trial.workloads import Workloads
+from straybit.chaos.trial.workloads import StormLoad, Workloads
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
 
 MAX_LAST_ROUNDS = 3
@@ -109,31 +111,46 @@ class StormTrial:
 
     def _run_rounds(self) -> None:
         record = self.record
-        if self._drawn is None:
-            plans, min_rounds = repeat_plan(self._storm.plan or ()), 1
-        else:
-            plans, min_rounds = self._drawn.draw(record.seed), len(self._drawn.named)
-        if not self._storm.seconds:  # --straybit-storm must not shorten it
-            min_rounds = max(min_rounds, self._storm.rounds or 0)
-
-        with self._workloads.keeping_data(record.seed) as earlier:
+        load = StormLoad(record.seconds or 0.0, random.Random(record.seed))
+        with self._workloads.continuing(load):
             self._play(RoundPlan())
-            # A longer wait for the first data of a round would hide a relapse.
+            # A longer wait for the first write of a round would hide a relapse.
             self._workloads.seed_timeout_s = max(record.budget_s, MIN_CATCH_UP_S)
-            for count, plan in enumerate(itertools.islice(plans, record.max_rounds), 1):
-                self._play(plan)
-                is_late = record.seconds is not None and self._rounds.elapsed_s() >= record.seconds
-                if is_late and count >= min_rounds:
-                    break
-            earlier.is_last_round = True
-            for _ in range(MAX_LAST_ROUNDS):
-                if self._play(RoundPlan()).verdict is RoundVerdict.PASSED:
-                    return
-        self._void(f"the last check of the data has no verdict: {record.rounds[-1].reason}")
+            self._play_faults()
+            load.is_last_round = True
+            self._read_all_data()
+
+    def _play_faults(self) -> None:
+        record = self.record
+        unplayed: set[FaultKind] = set()
+        if self._drawn is None:
+            plans = repeat_plan(self._storm.plan or ())
+        else:
+            plans = self._drawn.draw(record.seed, counts_rounds=self._storm.rounds is not None)
+            unplayed.update(self._drawn.named)
+        # --straybit-storm must not shorten a storm.
+        min_rounds = 0 if self._storm.seconds else self._storm.rounds or 0
+
+        for count, plan in enumerate(itertools.islice(plans, record.max_rounds), 1):
+            self._play(plan)
+            unplayed.difference_update(plan.kinds)
+            is_late = record.seconds is not None and self._rounds.elapsed_s() >= record.seconds
+            if is_late and count >= min_rounds and not unplayed:
+                return
+
+    def _read_all_data(self) -> None:
+        """A round reads only a part if much of it looks wrong at first, and later proves right."""
+        failures = 0
+        while failures < MAX_LAST_ROUNDS:
+            if self._play(RoundPlan()).verdict is not RoundVerdict.PASSED:
+                failures += 1
+            elif not self._workloads.has_unread:
+                return
+        self._void(f"the last check of the data has no verdict: {self.record.rounds[-1].reason}")
 
     def _play(self, plan: RoundPlan) -> StormRound:
         try:
-            round_ = self._rounds.play(plan.steps, self._review)
+            round_ = self._rounds.play(plan, self._review)
         except LateHarmError as error:
             if not self._plans:
                 raise
@@ -178,7 +195,7 @@ class StormTrial:
             if round_.verdict is RoundVerdict.FAILED:
                 self._fail(round_.number, round_.reason)
             if round_.recovery and round_.recovery.at_most_s > limit_s:
-                findings = TrialFindings(self._rounds.histories[round_.number])
+                findings = TrialFindings(self._rounds.history_of(round_.number))
                 verdict, doubts[round_.number] = recovery_verdict(findings, limit_s)
                 if verdict is RoundVerdict.FAILED:
                     record.budget_s = limit_s
@@ -206,8 +223,8 @@ class StormTrial:
     def _expect(self, promise: Promise) -> None:
         self._workloads.require(workload_for(promise))
         self._unchecked[promise] = {}
-        for number, history in self._rounds.histories.items():
-            if failure := self._check(promise, history):
+        for number in self._rounds.finished:
+            if failure := self._check(promise, self._rounds.history_of(number)):
                 self._fail(number, failure)
         self._require_checked(promise)
 
@@ -246,15 +263,17 @@ class StormTrial:
         )
         lines = [f"Round {number} of the storm failed: {reason}", f"That round had {round_.plan}."]
         if source := self._plans[number].source:
+            repetitions = QUICK_REPETITIONS if round_.is_quick else REPETITIONS
             record.failing_test = write_test(
                 source,
                 number,
                 budget_s=record.budget_s / self._trials.system.slow_motion,
                 expectations=self._unchecked,
                 options=self._options,
+                repetitions=repetitions,
             )
             lines += [
-                f"Timing varies, so this test repeats it up to {REPETITIONS} times:\n",
+                f"Timing varies, so this test repeats it up to {repetitions} times:\n",
                 record.failing_test.rstrip(),
             ]
         elif number > 1 and not round_.kinds:

@@ -31,7 +31,8 @@ class Storm:
     `faults` replaces `Kill`, `Pause`, `Isolate`, `Split`, `OneWayCut` and `PacketLoss`,
     and `also` adds to them. The storm aims a class, such as `PowerLoss`, by itself.
     A complete fault, such as a `BitFlip`, gets rounds of its own.
-    Each fault lasts for one of the times in `hold_s`.
+    Each fault lasts for one of the times in `hold_s`. Without that argument, the storm adds
+    many quick kills, and may end the first fault of a kind once the leader has been replaced.
     With a `plan`, nothing is drawn: each round has these steps, or those that a function returns.
     Raises FlipIdError for an impossible argument.
     """

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
@@ -12,7 +13,7 @@ from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
 from straybit.chaos.checkers.table import describe_harm, why_unconfirmed, why_untimed
 from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.checkers.validity import blame_host, host_problems, why_invalid
-from straybit.chaos.history.operations import Status, TrialStage
+from straybit.chaos.history.operations import Origin, Status, TrialStage
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.journal.storms import RoundFault, RoundRecovery, RoundVerdict, StormRound
 
@@ -129,9 +130,12 @@ def _record_fault(period: FaultPeriod, kind: str, zero: float) -> RoundFault:
 
 
 def _count_operations(history: TrialHistory) -> Counter[Status]:
+    """An operation may be in the logs of two rounds. It counts for the one in which it ended."""
     statuses: Counter[Status] = Counter()
-    for operation in history.log:
-        is_steady = operation.origin.is_workload and operation.stage is TrialStage.FAULT
-        if is_steady and operation.began >= history.start:
-            statuses[operation.status] += 1
+    for origin, layouts in ((Origin.WORKLOAD, history.stores), (Origin.MIXED, history.hot_keys)):
+        spans = {one.name: (one.first_event, one.owed_until or math.inf) for one in layouts}
+        for operation in history.log:
+            if operation.origin is origin and operation.stage is TrialStage.FAULT:
+                first, last = spans[operation.store]
+                statuses[operation.status] += first < operation.completed < last
     return statuses

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Any
 
 from straybit.chaos.checkers.objects import ObjectFindings
 from straybit.chaos.history.operations import TrialStage
@@ -47,7 +47,7 @@ def await_owed(
 
 
 def audit_data(observer: Observer, *, since: float, budget_s: float, probing: Deadline) -> None:
-    """Stop the workloads, probe their other kinds of operation, and read all their data.
+    """Probe the other kinds of operation of the workloads, and read all their data.
 
     The nodes have `budget_s` from the time `since` to catch up, and `probing` to take every kind.
     A wait for them is part of the recovery.
@@ -59,16 +59,19 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
     is_working = not history.probes[-1].problems and not down
     if is_working:
         workloads.write_unless_waiting()
-    workloads.stop()
+    workloads.yield_to_audit()
     if workloads.must_wait():
         return
     deadlines = [observer.deadline(MIN_CATCH_UP_S)]
 
-    duties = [duty for workload in workloads for duty in workload.last_duties()]
+    # Only a probe checks that its operation has an effect. In a storm, later rounds show that.
+    shown_since = since if workloads.goes_on else math.inf
+    duties = [duty for one in workloads for duty in one.last_duties(shown_since=shown_since)]
     if duties and is_working:
         history.probes += _await_duties(observer, duties, [*deadlines, probing])
 
-    audit = Audit(since=since, down=down, has_recovered=not history.probes[-1].problems)
+    has_recovered = not history.probes[-1].problems
+    audit = Audit(since=since, down=down, has_recovered=has_recovered, goes_on=workloads.goes_on)
     if audit.has_recovered:
         deadlines.append(observer.deadline(budget_s, since=since))
     for of_one_type in workloads.by_type():
@@ -88,7 +91,7 @@ def _await_duties(
     return await_owed(observer, probe, deadlines, name=WRITE_PROBE)
 
 
-def _read_owed(pending: list[Workload[Any]], audit: Audit, is_late: bool) -> Owed:
+def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
     """Read the `pending` workloads, and remove those that owe nothing more."""
     results = on_each_store(lambda workload: workload.read_owed(audit, is_late=is_late), pending)
     is_pending = [owed.is_pending for owed in results]

@@ -72,10 +72,13 @@ class FaultDriver:
             else:
                 self._apply(change.faults)
 
-    def finish_plan(self) -> None:
-        """Observe the system until every timed step has happened."""
-        while self._schedule.changes:
-            self.observe_fault(until=lambda: not self._schedule.changes)
+    def finish_plan(self, *, may_end: Callable[[], bool] = lambda: False) -> None:
+        """Observe the system until every timed step has happened. A step ends once it `may_end`."""
+        changes = self._schedule.changes
+        while changes:
+            self.observe_fault(until=lambda: not changes)
+            if changes and changes[0].is_end and may_end():
+                self._schedule.skip_wait()
 
     @contextmanager
     def adding(self, faults: Sequence[Fault]) -> Iterator[None]:
@@ -101,15 +104,23 @@ class FaultDriver:
         """Probe once if one of these is an outage that has not shown, unless that takes a flip."""
         self._end_superseded()
         self._observer.fetch_side_faults()
-        periods = filter(None, map(self._log.active.get, faults))
+        active = [fault for fault in faults if fault in self._log.active]
+        self._keep_first_symptoms(active)
+        periods = map(self._log.active.__getitem__, active)
         if active_unnoticed(self.history, periods) and not self._log.selects_messages():
             Prober(self._observer).look_for_symptom()
 
     def _end_superseded(self) -> None:
         """End the outages of replaced services. It is too late to look for their symptoms."""
-        for fault in self._log.end_superseded():
-            if fault.first_symptom and not self._system.has_tests_own_probe:
-                self.history.probes.append(ProbeRound(TrialStage.FAULT, (fault.first_symptom,)))
+        self._keep_first_symptoms(self._log.end_superseded())
+
+    def _keep_first_symptoms(self, faults: Iterable[Fault]) -> None:
+        """These spare a round of probes, which may wait for an election."""
+        for fault in () if self._system.has_tests_own_probe else faults:
+            if fault.first_symptom:
+                probes = ProbeRound(TrialStage.FAULT, (fault.first_symptom,))
+                if probes not in self.history.probes:
+                    self.history.probes.append(probes)
 
     def settle(self) -> None:
         """Wait until every flip was delivered and read, then give the damage time to spread."""

@@ -116,7 +116,7 @@ class Observer:
         with ExitStack() as stack:
             if self.workloads is not None:
                 stack.callback(self.fetch_log)
-                stack.callback(self.workloads.stop)
+                stack.callback(self.workloads.release)
                 self.workloads.start()
             if self.history.traits.time_scale:  # otherwise, nothing happens between two calls
                 stack.enter_context(self.watching_machine())

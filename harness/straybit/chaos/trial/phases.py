@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 
 import msgspec
 
@@ -218,8 +218,7 @@ class Phases:
             self._late_harm.check(unless_recent=True)
             if self._tracer is not None:
                 self._tracer.start()
-            for fault in self._steps.faults:
-                fault.prepare()
+            self._prepare_faults()
             self._start_observing()
             if self.history.unsteady:
                 self._late_harm.check()
@@ -231,6 +230,12 @@ class Phases:
             with self._cleanup, suppress(ProxyError):
                 self.revert()
             raise
+
+    def _prepare_faults(self) -> None:
+        """That may restart nodes, so the workload of a storm has to wait."""
+        for fault in self._steps.faults:
+            with self._log.without_workload() if fault.needs_preparation else nullcontext():
+                fault.prepare()
 
     def _require_steady(self) -> None:
         if problems := self.history.unsteady:

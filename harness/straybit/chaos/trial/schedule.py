@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -48,6 +49,10 @@ class Schedule:
             change = self.changes.popleft()
             yield change
             self._zero = now() - change.at_s
+
+    def skip_wait(self) -> None:
+        """Make the next change due now."""
+        self._zero = -math.inf
 
 
 def _list_changes(steps: Iterable[BoundStep], slow_motion: int) -> list[PlanChange]:

@@ -191,16 +191,21 @@ class Trial(Phases):
         assert self.record is not None, "a trial that ends without an error has been judged"
         return self.record
 
-    def play_round(self, *, watch_s: float) -> None:
+    def play_round(
+        self, *, watch_s: float, steady_rounds: int, may_end: Callable[[], bool]
+    ) -> None:
         """Run the whole trial for a storm, which judges the history by itself.
 
+        A step ends early once it `may_end`, and `steady_rounds` good probes in a row are enough.
         The data is read back even if a step fails. Raises InvalidTrial if the system is not steady.
         """
+        self._subject.steady_rounds = min(steady_rounds, self._subject.steady_rounds)
         try:
             with self.phases():
                 self.begin(require_steady=True)
                 try:
                     self.watch(watch_s)
+                    self._driver.finish_plan(may_end=may_end)
                     self.settle()
                     self.revert(await_effect=True)
                 except (

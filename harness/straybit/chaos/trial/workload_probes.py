@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from functools import partial
-from typing import Any
 
 from straybit.chaos.checkers.ledger import fault_began_at
 from straybit.chaos.history.records import WORKLOAD_PROBE, WRITE_PROBE
@@ -18,7 +17,7 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
     """Return the probes that report how the workloads have felt a fault."""
     history = observer.history
 
-    def symptoms(workload: Workload[Any]) -> list[str]:
+    def symptoms(workload: Workload) -> list[str]:
         observer.fetch_side_faults()
         outages = [period for period in history.periods if period.is_outage]
         since = min((one.began for one in outages if one.ended is None), default=-math.inf)
@@ -30,7 +29,7 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
 def write_probes(observer: Observer) -> list[HealthProbe]:
     """Return the probes that pass once the nodes take writes as they did before the fault."""
 
-    def refusals(workload: Workload[Any]) -> list[str]:
+    def refusals(workload: Workload) -> list[str]:
         is_whole = not (observer.cut_off() or observer.subject.stopped())
         duties = workload.steady_duties(fault_began_at(observer.history), is_whole=is_whole)
         return find_unmet(duties, observer.subject.clock)
@@ -38,7 +37,7 @@ def write_probes(observer: Observer) -> list[HealthProbe]:
     return [HealthProbe(WRITE_PROBE, partial(refusals, one)) for one in _probing(observer)]
 
 
-def _probing(observer: Observer) -> list[Workload[Any]]:
+def _probing(observer: Observer) -> list[Workload]:
     workloads = observer.workloads
     if workloads is None or not workloads.is_running or workloads.must_wait():
         return []

@@ -8,33 +8,27 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
 
 from straybit.chaos.errors import EarlyLossError, TargetError, UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.workload.catalog import BY_NAME, WORKLOADS, WorkloadType
-from straybit.chaos.workload.earlier_data import EarlierData
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import (
     MAX_WRITES,
     Conditions,
+    NextRound,
     NotReadyError,
     Opening,
     Workload,
     on_each,
 )
 from straybit.chaos.workload.stores.store import Store
-from straybit.chaos.workload.workload_set import WorkloadSet
+from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
 
 SEED_TIMEOUT_S = 15.0
 """How long a system without a fault may take to store the first data, and again to copy it."""
 HURRIED_SEED_TIMEOUT_S = 1.0
 """The same while a fault is active."""
-LIGHT_FACTOR = 3
-"""How much slower the workloads of a storm write data that is costly to read back.
-
-At the full pace, a storm on MinIO spent most of its time reading.
-"""
 
 
 @dataclass(frozen=True)
@@ -44,6 +38,15 @@ class WorkloadStart:
     workloads: WorkloadSet | None = None
     why_none: str = ""
     is_doubt: bool = False
+
+
+@dataclass
+class StormLoad:
+    """What a storm tells its workloads. `seconds` is 0 if it is limited by its rounds."""
+
+    seconds: float
+    dice: random.Random
+    is_last_round: bool = False
 
 
 _TURNED_OFF = WorkloadStart(why_none="--straybit-max-writes=0 turns the workload off")
@@ -69,7 +72,7 @@ class Workloads:
         """Whether `straybit replay` runs the same workload."""
         self.check_last: Callable[[WorkloadSet | None], None] = lambda _: None
         """Gets the last workload before its writes are forgotten, unless a fault is active."""
-        self._earlier: EarlierData | None = None
+        self._storm: StormLoad | None = None
         self._unsuited: set[tuple[WorkloadType, Store]] = set()
         self._reservation = threading.Lock()
         log.without_workload = self._paused
@@ -91,7 +94,7 @@ class Workloads:
     @property
     def has_data(self) -> bool:
         """Whether any writes may still be read back."""
-        return self.current is not None or self._earlier is not None
+        return self.current is not None or self._storm is not None
 
     def leave_out_unsuited(self) -> dict[str, str]:
         """Try each workload on the stores that may not support it. Return why some do not."""
@@ -108,15 +111,23 @@ class Workloads:
         return reasons
 
     @contextmanager
-    def keeping_data(self, seed: int) -> Iterator[EarlierData]:
-        """Let each workload of the block be light, and also read data of the earlier ones."""
+    def continuing(self, storm: StormLoad) -> Iterator[None]:
+        """Let all trials of the block share their workloads, which go on between them."""
         self.check_and_end()
-        self._earlier = EarlierData(seed)
+        self._storm = storm
         try:
-            yield self._earlier
+            yield
         finally:
-            self._earlier = None
+            self._storm = None
             self.seed_timeout_s = SEED_TIMEOUT_S * self._slow_motion
+            if self.current is not None:
+                self.current.goes_on = False
+                self.current.stop()
+
+    @property
+    def has_unread(self) -> bool:
+        """Whether the last round of a storm has left some earlier data for another one."""
+        return any(workload.has_unread for workload in self.current or ())
 
     def require(self, name: str | None) -> None:
         """Raise UnsupportedError unless a trial can have the workload of this name."""
@@ -135,7 +146,8 @@ class Workloads:
             yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
             return
         try:
-            self.check_and_end()
+            if self._storm is None:
+                self.check_and_end()
             yield partial(self.begin, name)
         finally:
             self._reservation.release()
@@ -144,7 +156,10 @@ class Workloads:
         """Replace the current workloads by the usual one, and any that has this `name`.
 
         They store their first data. Raises EarlyLossError if a store loses some of that.
+        In a storm, the current ones go on instead.
         """
+        if self._storm is not None and self.current is not None:
+            return self._begin_next_round(self.current, self._storm)
         self.check_and_end()
         if not self.max_writes:
             return _TURNED_OFF
@@ -154,7 +169,7 @@ class Workloads:
             return WorkloadStart(why_none="a toxic was waiting for other requests")
 
         must_work = not self._log.active
-        workloads: list[Workload[Any]] = []
+        workloads: list[Workload] = []
         try:
             for workload_type in WORKLOADS:
                 if workload_type.name in (None, name):
@@ -163,13 +178,23 @@ class Workloads:
             if error.is_loss and must_work and self.fails_on_early_loss:
                 raise EarlyLossError(str(error)) from None
             return WorkloadStart(why_none=str(error), is_doubt=must_work)
-        if self._earlier is not None:
-            self._earlier.hand_to(workloads)
         return self._start(workloads)
 
-    def _open(
-        self, workload_type: WorkloadType, others: Sequence[Workload[Any]]
-    ) -> list[Workload[Any]]:
+    def _begin_next_round(self, workloads: WorkloadSet, storm: StormLoad) -> WorkloadStart:
+        workloads.goes_on = not storm.is_last_round
+        workloads.release()
+        round_ = NextRound(
+            dice=storm.dice, timeout_s=self.seed_timeout_s, is_last=storm.is_last_round
+        )
+        try:
+            for of_one_type in workloads.by_type():
+                on_each_store(lambda workload: workload.next_round(round_), of_one_type)
+        except NotReadyError as error:
+            return WorkloadStart(why_none=str(error), is_doubt=True)
+        workloads.start()
+        return WorkloadStart(workloads)
+
+    def _open(self, workload_type: WorkloadType, others: Sequence[Workload]) -> list[Workload]:
         stores = self._stores_for(workload_type)
         openings = {
             store: Opening(
@@ -215,18 +240,17 @@ class Workloads:
         workload, self.current = self.current, None
         if workload is not None:
             workload.stop()
-            if self._earlier is not None:
-                self._earlier.add(workload)
 
-    def _start(self, workloads: Sequence[Workload[Any]]) -> WorkloadStart:
+    def _start(self, workloads: Sequence[Workload]) -> WorkloadStart:
         conditions = Conditions(
             must_wait=self._log.selects_messages,
             has_fault=lambda: bool(self._log.active),
             slow_motion=self._slow_motion,
             max_writes=self.max_writes,
-            lightness=1 if self._earlier is None else LIGHT_FACTOR,
+            storm_s=None if self._storm is None else self._storm.seconds,
         )
         self.current = WorkloadSet(workloads, self.clock, conditions)
+        self.current.goes_on = self._storm is not None
         self.current.start()
         return WorkloadStart(self.current)
 

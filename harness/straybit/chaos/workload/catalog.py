@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from straybit.chaos.workload.mixed.workload import HotKeys
 from straybit.chaos.workload.once.workload import WriteOnce
 from straybit.chaos.workload.protocol import Workload
 
-WorkloadType = type[Workload[Any]]
+WorkloadType = type[Workload]
 
 WORKLOADS: tuple[WorkloadType, ...] = (WriteOnce, HotKeys)
 BY_NAME = {workload.name: workload for workload in WORKLOADS if workload.name}

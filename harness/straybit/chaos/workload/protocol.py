@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import math
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
-from typing import ClassVar, Generic, Self, TypeVar
+from typing import ClassVar, Self, TypeVar
+
+import msgspec
 
 from straybit.chaos.history.operations import Operation, StoreLayout
 from straybit.chaos.history.records import TrialHistory
@@ -18,12 +21,13 @@ from straybit.chaos.workload.stores.store import Store
 
 T = TypeVar("T")
 U = TypeVar("U")
-Stored = TypeVar("Stored")
 
 MAX_WRITES = 100_000
 """By default, the workload of one trial stops writing to a store after this many attempts."""
 MAX_FAILURES_IN_A_ROW = 3
 """After this many keys that cannot be read, a reading gives up on its node."""
+LIGHT_FACTOR = 3
+"""At the full pace, a storm on MinIO spent most of its time reading."""
 
 
 class NotReadyError(Exception):
@@ -58,10 +62,26 @@ class Conditions:
     """Returns whether more work would only slow down the probes of a recovery."""
     max_writes: int = MAX_WRITES
     slow_motion: int = 1
-    lightness: int = 1
-    """How much slower to write data that is costly to read back."""
+    storm_s: float | None = None
+    """How long a storm will keep the traffic going; 0 if it cannot tell, and None in a trial."""
     store_count: int = 1
     """On how many stores this kind of workload runs."""
+
+    @property
+    def lightness(self) -> int:
+        """How much slower to write data that is costly to read back."""
+        return 1 if self.storm_s is None else LIGHT_FACTOR
+
+
+@dataclass(frozen=True, kw_only=True)
+class NextRound:
+    """A round of a storm after its first one."""
+
+    dice: random.Random
+    timeout_s: float
+    """How long the store may take to accept a write."""
+    is_last: bool = False
+    """Whether it reads all data of the earlier ones. The traffic has then stopped for that."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -72,6 +92,8 @@ class Audit:
     down: Collection[str] = ()
     """The nodes that the test has left down."""
     has_recovered: bool = True
+    goes_on: bool = False
+    """Whether another round of a storm follows, so that writes may be in progress."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -88,11 +110,10 @@ class Owed:
     """When the data had been shown, if the pass went on to confirm it."""
 
 
-class Workload(ABC, Generic[Stored]):
-    """One model of data, on one store, during one trial.
+class Workload(ABC):
+    """One model of data, on one store, during one trial or one storm.
 
-    It chooses requests and logs them. Its checker, a `WorkloadFindings`, judges that log.
-    `Stored` is a piece of data that a later round of a storm can read again.
+    It chooses requests and logs them. Its checker, a `DataFindings`, judges that log.
     """
 
     name: ClassVar[str | None] = None
@@ -100,8 +121,6 @@ class Workload(ABC, Generic[Stored]):
     noun: ClassVar[str] = "the workload"
     needs: ClassVar[str] = ""
     """What a description must have for it."""
-    sample_size: ClassVar[int]
-    """How many pieces of earlier data each round of a storm reads."""
 
     def __init__(self, store: Store, layout: StoreLayout, clock: WorkloadClock) -> None:
         self.store = store
@@ -144,7 +163,7 @@ class Workload(ABC, Generic[Stored]):
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
         """Send steady traffic until `pacer` is closed."""
 
-    def write_now(self) -> None:
+    def write_now(self) -> None:  # noqa: B027 - optional
         """Write once through each node and wait for that, if the latest writes are easy to lose."""
 
     def is_within_limits(self, write_count: int, max_writes: int) -> bool:
@@ -175,16 +194,20 @@ class Workload(ABC, Generic[Stored]):
         """
         return ()
 
-    def last_duties(self) -> Sequence[Duty]:
-        """Return the other kinds that have worked. They are tried once the traffic has stopped."""
+    def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
+        """Return the other kinds that have worked. They are tried once the other probes pass.
+
+        An operation of the steady traffic counts, too, if it began at `shown_since` or later.
+        """
         return ()
 
     def find_lag(self, fault_at: float, *, since: float) -> Iterable[str]:
         """Read during the traffic. Describe each node that lacks a write from before `since`."""
         return ()
 
+    @abstractmethod
     def begin_audit(self, audit: Audit) -> None:
-        """Prepare for `read_owed`. No write may be in progress."""
+        """Prepare for `read_owed`, and decide which data is owed."""
 
     @abstractmethod
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
@@ -200,21 +223,33 @@ class Workload(ABC, Generic[Stored]):
 
     # -- in a storm --------------------------------------------------------------------------------
 
-    @abstractmethod
-    def stored(self) -> Sequence[Stored]:
-        """Return what this workload has stored itself. It must have stopped."""
+    def next_round(self, round_: NextRound) -> None:
+        """Begin a new log and a new layout, while the traffic goes on. Raises NotReadyError.
 
-    @abstractmethod
-    def adopt(self, data: Sequence[Stored], first: Self) -> None:
-        """Also expect this data of earlier rounds, and all that worked in the `first` one.
-
-        Otherwise, nothing would be asked of a node that broke between two rounds.
+        The round owes what no audit has covered, and some or all of the earlier data.
         """
+        self._times_full = self.store.quota.times_full
 
     @property
-    def reads_all_anyway(self) -> bool:
-        """Whether reading more data costs nothing."""
-        return False
+    @abstractmethod
+    def has_unread(self) -> bool:
+        """Whether a last round has yet to read some earlier data."""
+
+
+def layout_for_next_round(layout: StoreLayout, *, first_event: int) -> StoreLayout:
+    """Return what still holds of a layout. The history of the previous round keeps the original."""
+    return msgspec.structs.replace(
+        layout,
+        first_event=first_event,
+        owed_until=None,
+        swept=0,
+        last_audit=None,
+        overdue_from=None,
+        left_down=(),
+        deleted=(),
+        why_stopped="",
+        stopped_at=0.0,
+    )
 
 
 def on_each(

@@ -71,6 +71,13 @@ class OperationLog:
                 del self._operations[next(iter(self._operations))]
         return operation
 
+    def retain(self, is_needed: Callable[[Operation], bool]) -> None:
+        """Forget all other operations. The next List through each node is logged whole."""
+        with self._lock:
+            needed = filter(is_needed, self._operations.values())
+            self._operations = {operation.invoked: operation for operation in needed}
+            self._listings.clear()
+
     def complete(
         self, operation: Operation, values: Mapping[str, bytes | None] | None = None
     ) -> Operation:
@@ -94,6 +101,11 @@ class OperationLog:
         """Include a key in `new_repeats`."""
         with self._lock:
             self._written.add(key)
+
+    def stop_counting(self, keys: Iterable[str]) -> None:
+        """Undo `count_repeats_of`."""
+        with self._lock:
+            self._written.difference_update(keys)
 
     def _changes(
         self, listing: Operation, values: Mapping[str, bytes | None]

@@ -41,6 +41,11 @@ def make_hot_key(run: int, number: int) -> str:
     return f"{_HOT_MARKER}{run:08x}{number:06d}"
 
 
+def number_of_hot_key(key: str) -> int:
+    """Return the `number` that `make_hot_key` was given."""
+    return int(key.removeprefix(_HOT_MARKER)[len(digits_of(0)) :])
+
+
 def searchable_run(run: int) -> int:
     """Derive a run that ends in a letter, since a flip skips digits inside a longer number.
 

@@ -1,4 +1,4 @@
-"""All workloads of one trial, on all its stores."""
+"""All workloads of one trial or storm, on all its stores."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions, Workload, on_each
 
 T = TypeVar("T")
-W = TypeVar("W", bound=Workload[Any])
+W = TypeVar("W", bound=Workload)
 
 
 class WorkloadSet:
     """Starts and stops the steady traffic of some workloads together."""
 
     def __init__(
-        self, workloads: Sequence[Workload[Any]], clock: WorkloadClock, conditions: Conditions
+        self, workloads: Sequence[Workload], clock: WorkloadClock, conditions: Conditions
     ) -> None:
         self._workloads = workloads
         self._clock = clock
@@ -29,15 +29,17 @@ class WorkloadSet:
         self.must_wait = conditions.must_wait
         self.rests_from = math.inf
         """When stores with probes of their own get no more steady work, until the next `start`."""
+        self.goes_on = False
+        """Whether a storm needs them for another round."""
 
-    def __iter__(self) -> Iterator[Workload[Any]]:
+    def __iter__(self) -> Iterator[Workload]:
         return iter(self._workloads)
 
     def of_type(self, workload_type: type[W]) -> list[W]:
         """Return one kind of workload, for a fault that aims at its data."""
         return [workload for workload in self if isinstance(workload, workload_type)]
 
-    def by_type(self) -> list[list[Workload[Any]]]:
+    def by_type(self) -> list[list[Workload]]:
         """Return the workloads of each kind."""
         return [list(workloads) for _, workloads in itertools.groupby(self, type)]
 
@@ -48,9 +50,9 @@ class WorkloadSet:
 
     def start(self) -> None:
         """Begin to work in the background; safe to call twice."""
+        self.rests_from = math.inf
         if self._pacer is not None:
             return
-        self.rests_from = math.inf
         self._pacer = Pacer(self._clock)
         counts = Counter(map(type, self))
         for workload in self:
@@ -62,6 +64,16 @@ class WorkloadSet:
         pacer, self._pacer = self._pacer, None
         if pacer is not None:
             pacer.close()
+
+    def release(self) -> None:
+        """Stop at the end of a trial, unless a storm goes on."""
+        if not self.goes_on:
+            self.stop()
+
+    def yield_to_audit(self) -> None:
+        """Do the same before an audit. Its reads must also be alone to meet each server in turn."""
+        if not self.goes_on or any(workload.store.has_rotation for workload in self):
+            self.stop()
 
     def write_now(self) -> None:
         """Write once through each node, and wait for the results."""

@@ -6,7 +6,7 @@ import dataclasses
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from straybit.chaos.storm.coverage import describe_storm
+from straybit.chaos.storm.coverage import describe_storm, telling_rounds
 from straybit.journal.data_checks import DataCheck, PromiseVerdict
 from straybit.journal.storms import RoundVerdict, StormRecord
 from straybit.report.suite.lanes import WriteCounts
@@ -79,8 +79,8 @@ def _describe_promises(storm: StormRecord) -> Iterator[str]:
 
 
 def judge_promises(storm: StormRecord) -> Iterator[tuple[str, PromiseVerdict]]:
-    """Yield each promise with one verdict. To hold, it needs half of the rounds with faults."""
-    with_faults = {round_.number for round_ in storm.rounds if round_.kinds}
+    """Yield each promise with one verdict. To hold, it needs half of the telling rounds."""
+    with_faults = set(telling_rounds(storm))
     for name, reasons in _tally_promises(storm).items():
         held = with_faults.intersection(reasons[PromiseVerdict.HELD])
         if reasons[PromiseVerdict.BROKEN]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from straybit.chaos.storm.coverage import coverage_by_kind
+from straybit.chaos.storm.coverage import coverage_by_kind, describe_effort
 from straybit.journal import suite
 from straybit.journal.records import PytestResult, SuiteTest
 from straybit.journal.result import RunResult
@@ -45,6 +45,7 @@ class StormView:
         self._row = row
         self._anchor = f"{row.anchor}-storm-{number}"
         self.headline = headline_of(storm)
+        self.effort = describe_effort(storm)
         self.checks = describe_checks(storm)
         self.kinds = coverage_by_kind(storm)
         self.colours = {kind: index % COLOURS for index, kind in enumerate(self.kinds)}

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import tomllib
 from importlib import import_module
+from importlib.resources import files
 from typing import Any
 
 from straybit.targets.stores.driver import Driver
@@ -25,3 +27,9 @@ def driver_for(kind: str) -> type[Driver[Any, Any]]:
     """Return the driver for one of `KINDS`."""
     driver: type[Driver[Any, Any]] = import_module(f"{__package__}.{_MODULES[kind]}").DRIVER
     return driver
+
+
+def replicates_one_log(kind: str) -> bool:
+    """Return what the file of facts says about one of `KINDS`."""
+    facts = tomllib.loads(files(__package__).joinpath(f"{_MODULES[kind]}.toml").read_text())
+    return bool(facts.get("replicates_one_log"))

@@ -134,6 +134,8 @@ class WriteOnceFindings(DataFindings):
                 yield layout.why_stopped
             if layout.why_light:
                 yield layout.why_light
+            if layout.swept:
+                yield f"{layout.swept:,} writes of earlier rounds are intact, too"
             if layout.deleted:
                 yield f"straybit deleted {len(layout.deleted):,} of its objects to make room"
         for ledger in ledgers:

@@ -122,10 +122,13 @@ def describe_intact(stores: Sequence[KeyFindings]) -> str:
         return "no hot key was read back"
     operations = itertools.chain(*(keys.store.operations for keys in stores))
     statuses = Counter(one.status for one in operations if one.stage is not TrialStage.RECOVERY)
-    return (
+    text = (
         f"{intact:,} hot keys are intact after {statuses.total():,} operations, "
         f"of which {statuses[Status.REFUSED] + statuses[Status.UNKNOWN]:,} failed"
     )
+    if swept := sum(keys.store.layout.swept for keys in stores):
+        text += f"; {swept:,} hot keys of earlier rounds are intact, too"
+    return text
 
 
 def reads_in_a_row(layout: StoreLayout) -> int:

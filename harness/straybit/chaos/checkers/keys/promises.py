@@ -210,11 +210,12 @@ def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
     If a fault made every read fail, or cannot be held, its effects can only show after it.
     """
     gets = [one for one in store.operations if isinstance(one.request, Get)]
+    never_held = {step.fault for step in history.plan if step.for_s == 0}
     spans = []
     for period in history.periods:
         ended = math.inf if period.ended is None else period.ended
         results = {get.is_ok for get in gets if period.applied <= get.began and get.ended <= ended}
-        shows_later = results == {False} or period.is_momentary
+        shows_later = results == {False} or period.is_momentary or period.name in never_held
         spans.append((period.applied, math.inf if shows_later else ended))
     return spans or [(history.start, math.inf)]
 

@@ -19,7 +19,8 @@ EFFECT_TIMEOUT_S = 5.0
 """How long the effect of one operation may take to show."""
 POLL_INTERVAL_S = 0.1
 
-_NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
+NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
+"""The kinds that only prove something on a key that has a value."""
 
 
 class KindSender:
@@ -32,7 +33,7 @@ class KindSender:
     def __init__(self, keys: LoggedKeys, kind: Kind, *, is_fresh: bool = False) -> None:
         self._keys = keys
         self._kind = kind
-        self._needs_value = kind in _NEEDS_VALUE and not is_fresh
+        self._needs_value = kind in NEEDS_VALUE and not is_fresh
         self._failures: Counter[str] = Counter()
 
     def __call__(self, nodes: Sequence[str]) -> list[Attempt]:

@@ -10,11 +10,12 @@ from __future__ import annotations
 import itertools
 import random
 import threading
+from collections import Counter
 from collections.abc import Callable
 
 from straybit.chaos.history.operations import digest_of
 from straybit.chaos.workload.payloads import payload
-from straybit.chaos.workload.values import make_hot_key
+from straybit.chaos.workload.values import make_hot_key, number_of_hot_key
 from straybit.quoting import gate
 
 HOT_KEYS = 3
@@ -89,6 +90,7 @@ class KeyPool:
         self._now = now
         self._writes_left: dict[HotKey, int] = {}
         self._hot_since: dict[HotKey, float] = {}
+        self._writers: Counter[HotKey] = Counter()
         self._lock = threading.RLock()
 
     def new_key(self) -> HotKey:
@@ -97,10 +99,14 @@ class KeyPool:
             self.all.append(HotKey(self._run, len(self.all)))
             return self.all[-1]
 
+    def named(self, name: str) -> HotKey:
+        """Return the key of a name."""
+        return self.all[number_of_hot_key(name)]
+
     def for_write(self, dice: random.Random) -> HotKey:
-        """Return a hot key, and count the write."""
+        """Return a hot key, and count the write. Call `end_write` after that."""
         with self._lock:
-            key = self._any_hot(dice)
+            key = self._begin_write(self._any_hot(dice))
             self._writes_left[key] -= 1
             is_old = key.last_value and self._now() > self._hot_since[key] + MAX_HOT_S
             if is_old or not self._writes_left[key]:
@@ -114,9 +120,30 @@ class KeyPool:
         return dice.choice([hot, self.last_written or hot])
 
     def take_cold(self) -> HotKey | None:
-        """Return a cold key for its last write, if any is left."""
+        """Return a cold key for its last write, if any is left; see `for_write`."""
         with self._lock:
-            return self.cold.pop(0) if self.cold else None
+            return self._begin_write(self.cold.pop(0)) if self.cold else None
+
+    def new_cold(self) -> HotKey:
+        """Return a new key for the write that makes it cold; see `for_write`."""
+        with self._lock:
+            return self._begin_write(self.new_key())
+
+    def _begin_write(self, key: HotKey) -> HotKey:
+        self._writers[key] += 1
+        return key
+
+    def end_write(self, key: HotKey, *, is_cold: bool = False) -> None:
+        """Note that a write has ended, however it did."""
+        with self._lock:
+            self._writers -= Counter([key])
+            if is_cold:
+                self.cold.append(key)
+
+    def names_in_use(self) -> set[str]:
+        """Return the keys that are cold, or that a client is writing."""
+        with self._lock:
+            return {key.name for key in (*self.cold, *self._writers)}
 
     def neighbours(self, key: HotKey) -> list[HotKey]:
         """Return the keys whose names differ from this one's only in their last character."""
@@ -129,12 +156,18 @@ class KeyPool:
             self._writes_left.pop(key, None)
             self._hot_since.pop(key, None)
 
+    def retire_hot(self) -> int:
+        """Begin no further write of the hot keys so far. Return the number of the next key."""
+        with self._lock:
+            self._writes_left.clear()
+            self._hot_since.clear()
+            return len(self.all)
+
     def retire_all(self) -> None:
         """Write none of the keys so far again."""
         with self._lock:
             self.cold.clear()
-            self._writes_left.clear()
-            self._hot_since.clear()
+            self.retire_hot()
 
     def _any_hot(self, dice: random.Random) -> HotKey:
         while len(self._writes_left) < HOT_KEYS:

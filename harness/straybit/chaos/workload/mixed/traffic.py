@@ -7,10 +7,11 @@ import math
 import random
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 
 from straybit.chaos.history.operations import StoreLayout, TrialStage
+from straybit.chaos.workload.mixed.duties import NEEDS_VALUE
 from straybit.chaos.workload.mixed.keys import COLD_KEYS, HotKey, KeyPool
 from straybit.chaos.workload.mixed.requests import SMALL_BYTES, KeyRequests, LoggedKeys
 from straybit.chaos.workload.mixed.tryout import TryoutResult
@@ -81,6 +82,8 @@ class SteadyClients:
     tryout: TryoutResult
     dice: random.Random
     write_count: int = 0
+    worked_at: dict[tuple[str, Kind], float] = field(default_factory=dict)
+    """When the latest operation of each kind began that has worked through a node."""
 
     def start(self, pacer: Pacer, conditions: Conditions, may_write: Callable[[], bool]) -> None:
         """Run them until `pacer` is closed."""
@@ -88,7 +91,7 @@ class SteadyClients:
         pace = Pace(
             self.tryout.usual_read_s,
             clients=len(clients) * conditions.slow_motion * conditions.store_count,
-            max_per_s=self._max_per_s() / conditions.lightness,
+            max_per_s=self._max_per_s(conditions),
         )
 
         def take_turn(client: _Client) -> float:
@@ -99,16 +102,19 @@ class SteadyClients:
         for client in clients:
             pacer.repeat(partial(take_turn, client), after_s=pace.draw_pause_s(client.dice) / 2)
 
-    def _max_per_s(self) -> float:
+    def _max_per_s(self, conditions: Conditions) -> float:
         """More operations on so few keys would only make the search for an order too long."""
-        load = self.keys.store.load
-        return min(MAX_OPERATIONS_PER_S, (load and load.rate) or math.inf)
+        if (load := self.keys.store.load) is None:
+            return MAX_OPERATIONS_PER_S / conditions.lightness
+        return min(MAX_OPERATIONS_PER_S, load.rate or math.inf)
 
     def _send_next(self, client: _Client, pace: Pace) -> float:
         """Return the pause before the client's next operation."""
         began = self.keys.clock.now()
         is_answered = client.send_next()
         took_s = self.keys.clock.now() - began
+        if client.proven_kind is not None:
+            self.worked_at[client.requests.recorder.node, client.proven_kind] = began
         # Only a fault explains a failure. Otherwise, more work could keep a store from recovering.
         is_telling = is_answered or not client.has_fault()
         if client.requests.connection.starts_processes:
@@ -153,16 +159,20 @@ class _Client:
     count_write: Callable[[], None]
     can_write: bool = False
     """Whether its last write was answered. If not, it sends only puts, which excuse no loss."""
+    proven_kind: Kind | None = None
+    """The kind that its last operation has shown to work."""
 
     def send_next(self) -> bool:
         """Return whether the operation got an answer."""
         (kind,) = self.dice.choices(list(self.weights), list(self.weights.values()))
         keys = self.keys
+        self.proven_kind = None
         with suppress(Exception):  # the log has it
             if kind is Kind.GET:
                 self.requests.get(keys.for_read(self.dice))
             elif kind is Kind.LIST:
                 self.requests.list(keys.neighbours(keys.for_read(self.dice)))
+                self.proven_kind = kind
             elif not self.can_write:
                 self._write(Kind.PUT, keys.for_write(self.dice))
             elif self.dice.random() >= COLD_SHARE or not self._write_cold_key():
@@ -179,12 +189,10 @@ class _Client:
             return key is not None
         if len(keys.cold) >= COLD_KEYS:
             return False
-        key = keys.new_key()
-        self._write(Kind.PUT, key)
-        keys.cold.append(key)
+        self._write(Kind.PUT, keys.new_cold(), makes_cold=True)
         return True
 
-    def _write(self, kind: Kind, key: HotKey) -> None:
+    def _write(self, kind: Kind, key: HotKey, *, makes_cold: bool = False) -> None:
         """Send a plain put if the key does not suit this kind."""
         expected = key.last_value if kind is Kind.IF_MATCH else None
         lacks_condition = kind is Kind.IF_MATCH and expected is None
@@ -196,11 +204,15 @@ class _Client:
 
         self.count_write()
         could_write, self.can_write = self.can_write, False
+        had_value = key.last_value is not None
         try:
             with suppress(UnmetError):
                 self.requests.write(kind, key, size=size, expected=expected)
                 self.keys.last_written = key
+                if had_value or kind not in NEEDS_VALUE:
+                    self.proven_kind = kind
             self.can_write = True
         finally:
             if could_write and not self.can_write:  # an interrupted write may leave damage
                 self.keys.retire(key)
+            self.keys.end_write(key, is_cold=makes_cold and self.can_write)

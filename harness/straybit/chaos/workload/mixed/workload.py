@@ -2,41 +2,40 @@
 
 from __future__ import annotations
 
+import math
 import random
-from collections import defaultdict
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Self
-
-import msgspec
 
 from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys, reads_in_a_row
 from straybit.chaos.checkers.keys.logs import HotKeyLog
-from straybit.chaos.checkers.register import may_have_effect
 from straybit.chaos.history.operations import (
-    Delete,
     Operation,
-    Put,
-    PutIf,
     StoreLayout,
     TrialStage,
 )
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.workload.kind_probe import Duty
+from straybit.chaos.workload.kind_probe import Attempt, Duty
 from straybit.chaos.workload.mixed.duties import find_duties
-from straybit.chaos.workload.mixed.keys import COLD_KEYS, KEYS_PER_LISTING, HotKey
+from straybit.chaos.workload.mixed.keys import COLD_KEYS
 from straybit.chaos.workload.mixed.layouts import find_layouts
 from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
+from straybit.chaos.workload.mixed.rounds import HotKeyRounds
 from straybit.chaos.workload.mixed.traffic import SteadyClients
 from straybit.chaos.workload.mixed.tryout import try_each_kind
+from straybit.chaos.workload.once.fence import has_caught_up
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import (
     Audit,
     Conditions,
+    NextRound,
     Opening,
     Owed,
     Workload,
+    layout_for_next_round,
     on_each,
     read_each,
 )
@@ -48,16 +47,13 @@ MIN_LATE_PASSES = 3
 """How many passes over the keys show that a value has come, gone, and come again."""
 MAX_LATE_PASSES = 30
 
-_WrittenKey = tuple[HotKey, list[Operation]]
 
-
-class HotKeys(Workload[_WrittenKey]):
+class HotKeys(Workload):
     """Several clients overwrite, read and delete a few keys, on nodes that share their keys."""
 
     name = "mixed"
     noun = "the mixed workload"
     needs = "`stores`, `s3`, or `put` and `get`, in x-straybit, or the fixture straybit_clients"
-    sample_size = 4
 
     def __init__(
         self, store: Store, layout: StoreLayout, clock: WorkloadClock, cut_off: Collection[str]
@@ -74,9 +70,10 @@ class HotKeys(Workload[_WrittenKey]):
         self._keys = LoggedKeys(store, layout.name, clock)
         self._dice = random.Random(0)
         self._clients = SteadyClients(self._keys, layout, tryout, self._dice)
-        self._older_keys: list[HotKey] = []
+        self._rounds = HotKeyRounds(self._keys)
         self._pending: Mapping[str, Sequence[str]] = {}
         self._late_passes = 0
+        self._was_stale = False
 
     # -- before the faults -------------------------------------------------------------------------
 
@@ -119,7 +116,7 @@ class HotKeys(Workload[_WrittenKey]):
 
     def operations(self) -> list[Operation]:
         """See Workload."""
-        return self._keys.log.operations()
+        return self._rounds.operations()
 
     # -- during the faults -------------------------------------------------------------------------
 
@@ -133,18 +130,35 @@ class HotKeys(Workload[_WrittenKey]):
 
     # -- after them --------------------------------------------------------------------------------
 
-    def last_duties(self) -> Sequence[Duty]:
+    def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
         """See Workload. A store that has reached its quota may refuse any write."""
-        return () if self.store.quota.times_full else self._duties
+        if self.store.quota.times_full:
+            return ()
+        if self.store.has_rotation:  # one operation says nothing about the other servers
+            return self._duties
+
+        def send(duty: Duty, nodes: Sequence[str]) -> Iterable[Attempt]:
+            worked_at = self._clients.worked_at
+            shown = [
+                one for one in nodes if worked_at.get((one, duty.kind), -math.inf) >= shown_since
+            ]
+            return map(Attempt, shown) if shown else duty.send(nodes)
+
+        return [replace(duty, send=partial(send, duty)) for duty in self._duties]
 
     def begin_audit(self, audit: Audit) -> None:
         """See Workload."""
-        self._keys.pool.retire_all()
         layout = self.layout
+        if audit.goes_on:
+            self._rounds.close()
+            layout.owed_until = next_event()
+        else:
+            self._keys.pool.retire_all()
         layout.left_down = tuple(node for node in layout.readers if node in audit.down)
         layout.last_audit = next_event()
         layout.overdue_from = None
         self._late_passes = 0
+        self._was_stale = False
         self._list_everything()  # a read may repair what a listing would have shown
         self._pending = self._check().pending
 
@@ -152,8 +166,13 @@ class HotKeys(Workload[_WrittenKey]):
         """See Workload. Keys are read until they have settled, or have shown harm."""
         if is_late and self._pending and self.layout.overdue_from is None:
             self.layout.overdue_from = next_event()
+        fenced_at = self._fence(audit)
         was_answered = self._read_pending()
         findings = self._check()
+        if any(stale.operations[0].invoked > fenced_at for stale in findings.stale):
+            self.layout.overdue_from = int(fenced_at)
+            findings = self._check()
+        self._was_stale = bool(findings.stale)
         shown_at = self.clock.now()
         self._pending = findings.pending
 
@@ -171,13 +190,22 @@ class HotKeys(Workload[_WrittenKey]):
             shown_at=shown_at,
         )
 
+    def _fence(self, audit: Audit) -> float:
+        """Return the event from which a stale read is harm, before the budget is used up."""
+        store = self.store
+        may_fence = audit.has_recovered and not audit.down and self.layout.overdue_from is None
+        if not (may_fence and self._was_stale):
+            return math.inf
+        paths = dict.fromkeys([store.path, store.application_path])
+        is_fenced = all(has_caught_up(store, path, self.clock) for path in paths)
+        return next_event() if is_fenced else math.inf
+
     def _check(self) -> KeyFindings:
         return check_keys(HotKeyLog(self.layout, self.operations()))
 
     def _read_pending(self) -> bool:
         """Return whether any read was answered."""
         since = next_event()
-        by_name = {key.name: key for key in (*self._older_keys, *self._keys.pool.all)}
         # In the same order, a few keys that cannot be read would always hide those behind them.
         shuffled = {
             node: self._dice.sample(names, len(names)) for node, names in self._pending.items()
@@ -185,17 +213,19 @@ class HotKeys(Workload[_WrittenKey]):
 
         def read(requests: KeyRequests, name: str) -> None:
             for _ in range(reads_in_a_row(self.layout)):
-                requests.get(by_name[name])
+                requests.get(self._keys.pool.named(name))
 
         self._through_each(shuffled, read)
-        return any(read.is_ok for read in self._keys.log.operations(after=since))
+        later = self._keys.log.operations(after=since)
+        return any(read.is_ok and read.stage is TrialStage.RECOVERY for read in later)
 
     def _list_everything(self) -> None:
         """List this trial's keys through every node and server, if the store has listings."""
         if Kind.LIST not in self._tryout.kinds:
             return
-        pool = self._keys.pool
-        pages = {key.name: pool.neighbours(key) for key in pool.all[::KEYS_PER_LISTING]}
+        pages = {
+            page[0].name: page for page in map(self._keys.pool.neighbours, self._rounds.own_keys())
+        }
         nodes = [node for node in self.layout.readers if node not in self.layout.left_down]
 
         def list_page(requests: KeyRequests, name: str) -> None:
@@ -218,29 +248,15 @@ class HotKeys(Workload[_WrittenKey]):
 
     # -- in a storm --------------------------------------------------------------------------------
 
-    def stored(self) -> list[_WrittenKey]:
+    def next_round(self, round_: NextRound) -> None:
         """See Workload."""
-        by_key = defaultdict(list)
-        for operation in self.operations():
-            if isinstance(operation.request, Put | PutIf | Delete) and may_have_effect(operation):
-                by_key[operation.key].append(_as_plain_write(operation))
-        return [(key, by_key[key.name]) for key in self._keys.pool.all if key.name in by_key]
+        super().next_round(round_)
+        first_event = self.layout.owed_until or next_event()
+        self.layout = layout_for_next_round(self.layout, first_event=first_event)
+        self._clients.write_count = 0
+        self._rounds.begin(round_, self.layout)
 
-    def adopt(self, data: Sequence[_WrittenKey], first: Self) -> None:
+    @property
+    def has_unread(self) -> bool:
         """See Workload."""
-        for key, writes in data:
-            self._older_keys.append(key)
-            for write in writes:
-                self._keys.log.add(write)
-        required = {duty.kind: duty.required for duty in first._duties}
-        self._duties = [
-            replace(duty, required=required.get(duty.kind, duty.required)) for duty in self._duties
-        ]
-
-
-def _as_plain_write(write: Operation) -> Operation:
-    """Its own round has judged a condition, so only the effect is left."""
-    request = write.request
-    if isinstance(request, PutIf):
-        request = Put(request.key, request.value)
-    return msgspec.structs.replace(write, request=request, stage=TrialStage.BASELINE)
+        return self._rounds.archive.has_unread

@@ -24,6 +24,10 @@ INTERVAL_S = 0.2
 BUSY_SHARE = 0.6
 MAX_RATE = 1200.0
 """The most writes a second, for all stores together, unless a rate is fixed."""
+WRITE_BYTES = 190
+"""The mean size of a key with its value."""
+STORM_TIMEOUT_S = 2.0
+"""A write may hang long after a failover. Its client would miss the next faults of a storm."""
 
 
 class Bursts:
@@ -33,8 +37,10 @@ class Bursts:
         self._keys = keys
         self._load = load
         self._conditions = conditions
-        divisor = conditions.store_count * conditions.lightness * conditions.slow_motion
-        self._per_burst = INTERVAL_S * (MAX_RATE / divisor if load.rate is None else load.rate)
+        self._per_burst = INTERVAL_S * _choose_rate(load, conditions)
+        self._timeout_s = None
+        if conditions.storm_s is not None:
+            self._timeout_s = STORM_TIMEOUT_S * conditions.slow_motion
         self._busy_s = INTERVAL_S * (BUSY_SHARE if load.rate is None else 1)
         self._began = keys.clock.now()
         self._sent = 0.0
@@ -51,7 +57,7 @@ class Bursts:
         number = math.floor((clock.now() - self._began) / INTERVAL_S + 1e-6)
         began = self._began + number * INTERVAL_S
         while clock.now() < began + self._busy_s and self._may_write(node) and self._take(number):
-            self._keys.write(node, is_load=True)
+            self._keys.write(node, is_load=True, timeout_s=self._timeout_s)
         return began + INTERVAL_S - clock.now()
 
     def _may_write(self, node: str) -> bool:
@@ -71,3 +77,13 @@ class Bursts:
                 return False
             self._sent += 1
             return True
+
+
+def _choose_rate(load: Load, conditions: Conditions) -> float:
+    """In a storm, the data that a run may write has to last until the end."""
+    if load.rate is not None:
+        return load.rate
+    rate = MAX_RATE / (conditions.store_count * conditions.slow_motion)
+    if conditions.storm_s:
+        return min(rate, load.max_megabytes * 1e6 / WRITE_BYTES / conditions.storm_s)
+    return rate

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import threading
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
@@ -16,6 +17,7 @@ from straybit.chaos.history.operations import (
     List,
     Operation,
     Origin,
+    Status,
     StoreLayout,
     TrialStage,
     digest_of,
@@ -61,13 +63,17 @@ class UniqueKeys:
         """The acknowledged keys that are not from the load."""
         self.accepting: set[str] = set()
         """The nodes whose last write was acknowledged."""
+        self.acknowledged_by: dict[str, int] = {}
+        """For each node, an event from just after its last acknowledgement."""
         self._doubtful: list[str] = []
+        self._owed: Sequence[str] | None = None
         self.older: list[str] = []
         """The keys of earlier trials that are read, too."""
         self.attempt_count = 0
         self.load_count = 0
         """How many of these attempts were the load's."""
         self._numbers = itertools.count()
+        self._lock = threading.Lock()  # for the lists of keys
         self._recorder = Recorder(self.log, clock.now, Origin.WORKLOAD, store=store.name)
 
     def all(self) -> list[str]:
@@ -89,14 +95,16 @@ class UniqueKeys:
 
     def steady_so_far(self) -> StoreLog:
         """Like `so_far`, without the load."""
-        return StoreLog(self.layout, self.log.operations()) if self.load_count else self.so_far()
+        if self.store.load is None:
+            return self.so_far()
+        return StoreLog(self.layout, self.log.operations())
 
     # -- writes ------------------------------------------------------------------------------------
 
     def new_key(self) -> str:
         """Return a key that nobody has used."""
         number = next(self._numbers)
-        self.attempt_count = number + 1
+        self.attempt_count += 1
         return make_key(self.run, number)
 
     def write(
@@ -106,6 +114,7 @@ class UniqueKeys:
         key: str = "",
         *,
         is_load: bool = False,
+        timeout_s: float | None = None,
     ) -> Attempt:
         """Write a new key through a node."""
         store = self.store
@@ -119,19 +128,22 @@ class UniqueKeys:
             self.log.count_repeats_of(key)
             recorder = replace(recorder, log=self._load_log)
         try:
-            with self._writing_connection(node) as connection:
+            with self._writing_connection(node, timeout_s) as connection:
                 send = connection.add if self.path.write is Kind.ADD else connection.put
                 store.quota.upload(partial(recorder.write, key, value, send), connection)
         except Exception as error:
             self.accepting.discard(node)
             if store.replicates_one_log and not isinstance(error, RefusedError):
-                self._doubtful.append(key)
+                with self._lock:
+                    self._doubtful.append(key)
             return Attempt(node, describe_error(error))
         if store.stores_objects:
             store.quota.add(key, value)
-        self.acknowledged.append(key)
-        if not is_load:
-            self.steady.append(key)
+        with self._lock:
+            self.acknowledged.append(key)
+            if not is_load:
+                self.steady.append(key)
+        self.acknowledged_by[node] = next_event()
         self.accepting.add(node)
         return Attempt(node)
 
@@ -140,9 +152,11 @@ class UniqueKeys:
             return body_of(key)
         return text_of(key) if self.store.takes_long_values else value_of(key)
 
-    def _writing_connection(self, node: str) -> AbstractContextManager[Connection]:
+    def _writing_connection(
+        self, node: str, timeout_s: float | None
+    ) -> AbstractContextManager[Connection]:
         if self.checksum is None or self.store.connect_with_checksum is None:
-            return self.store.connection(node)
+            return self.store.connection(node, timeout_s)
         return nullcontext(self.store.connect_with_checksum(node, self.checksum))
 
     def write_through(
@@ -171,10 +185,15 @@ class UniqueKeys:
         """Read all acknowledged writes, or `only` some. Return whether all reads were answered."""
         recorder = replace(self._recorder, node=node, stage=stage).for_reading()
         with suppress(Exception):  # the log has it
-            keys = [*self.all(), *self._doubtful] if only is None else only
+            keys = self._keys_to_read(stage) if only is None else only
             self._send_reads(recorder, keys, is_all=only is None)
             return True
         return False
+
+    def _keys_to_read(self, stage: TrialStage) -> Sequence[str]:
+        if self._owed is not None and stage is TrialStage.RECOVERY:
+            return self._owed
+        return [*self.all(), *self._doubtful]
 
     def read_through(
         self, nodes: Sequence[str], stage: TrialStage, only: Sequence[str] | None = None
@@ -244,7 +263,34 @@ class UniqueKeys:
             if recorder.get(key, get_digest) is None:
                 return
 
-    # -- keys of earlier trials --------------------------------------------------------------------
+    # -- keys of other trials ----------------------------------------------------------------------
+
+    def owe_no_more(self) -> None:
+        """Leave the writes that end from now on to the next round of a storm."""
+        self.layout.owed_until = next_event()
+        log = self.so_far()
+        unanswered = [key for key, put in log.due.items() if put.status is Status.UNKNOWN]
+        self._owed = [*log.promised, *(unanswered if self.store.replicates_one_log else ())]
+
+    def forget_until(self, event: int, *, apart_from: Collection[str]) -> None:
+        """Drop the writes that had ended before an event, apart from some, and all reads so far."""
+        due = (key for key, put in self.so_far().puts.items() if put.completed < event)
+        dropped = set(due).difference(apart_from)
+
+        def is_needed(operation: Operation) -> bool:
+            if operation.reading:  # the first ones show how often `read` prints a key anyway
+                return operation.stage is TrialStage.BASELINE and bool(operation.repeats)
+            return operation.key not in dropped
+
+        for log in (self.log, self._load_log):
+            log.retain(is_needed)
+            log.stop_counting(dropped)
+        with self._lock:
+            for keys in (self.acknowledged, self.steady, self._doubtful):
+                keys[:] = [key for key in keys if key not in dropped]
+        self.older = []
+        self._owed = None
+        self.attempt_count = self.load_count = 0
 
     def adopt(self, writes: Iterable[Operation]) -> None:
         """Expect these writes to be there, whether or not they are now."""

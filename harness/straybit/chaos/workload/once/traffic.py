@@ -18,6 +18,9 @@ SLOW_WRITE_FACTOR = 4
 """A write hangs if it takes this long, and this many times as long as the quickest before it."""
 MAX_WRITES_IN_FLIGHT = 12
 """The limit for each node."""
+CHEAP_SLOW_WRITE_S = 0.3
+CHEAP_WRITES_IN_FLIGHT = 36
+"""The same two for a store that takes a load."""
 RECENT_KEYS = 2
 """How many of the latest keys a read asks for, if each takes a request."""
 RECENT_UNDER_LOAD = 10
@@ -28,7 +31,8 @@ class SteadyKeys:
     """Keeps one write and one read going through each node, while `may_write` allows it.
 
     A write that hangs because of a fault could hide a failover, so another begins beside it.
-    At any other time, more work would only keep a slow node from recovering.
+    At any other time, more work would only keep a slow node from recovering,
+    unless writes are so cheap that the store takes a load.
     """
 
     def __init__(
@@ -39,8 +43,12 @@ class SteadyKeys:
         self._may_write = may_write
         promised = keys.steady_so_far().promised.values()
         quickest_s = min((write.ended - write.began for write in promised), default=0)
-        self._slow_s = max(SLOW_WRITE_S, SLOW_WRITE_FACTOR * quickest_s)
-        self._writers = {node: pacer.lane(MAX_WRITES_IN_FLIGHT) for node in keys.layout.writers}
+        self._is_cheap = keys.store.load is not None
+        slow_s, max_in_flight = SLOW_WRITE_S, MAX_WRITES_IN_FLIGHT
+        if self._is_cheap:
+            slow_s, max_in_flight = CHEAP_SLOW_WRITE_S, CHEAP_WRITES_IN_FLIGHT
+        self._slow_s = max(slow_s, SLOW_WRITE_FACTOR * quickest_s)
+        self._writers = {node: pacer.lane(max_in_flight) for node in keys.layout.writers}
         self._readers = {node: pacer.lane(1) for node in keys.path.readers}
         self._last_fault_at = -math.inf
 
@@ -60,7 +68,7 @@ class SteadyKeys:
                 lane.start(partial(self._read_recent, node), now)
 
     def _begin_writes(self, now: float) -> None:
-        if self._conditions.has_fault():
+        if self._is_cheap or self._conditions.has_fault():
             self._last_fault_at = now
         if not self._may_write():
             return

@@ -14,9 +14,12 @@ from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger
 from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, find_owed
 from straybit.chaos.history.operations import Operation, TrialStage
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
 from straybit.chaos.workload.once.bursts import Bursts
+from straybit.chaos.workload.once.fence import has_caught_up
 from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.rounds import KeyRounds
 from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
 from straybit.chaos.workload.once.traffic import SteadyKeys
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
@@ -24,6 +27,7 @@ from straybit.chaos.workload.protocol import (
     MAX_WRITES,
     Audit,
     Conditions,
+    NextRound,
     NotReadyError,
     Opening,
     Owed,
@@ -39,10 +43,8 @@ FAILURES_OF_SHARD = 10
 """How many failed writes chance cannot explain. A shard refuses the keys of all others."""
 
 
-class WriteOnce(Workload[Operation]):
+class WriteOnce(Workload):
     """Writes a new key through every node, again and again. Faults of data aim at its `keys`."""
-
-    sample_size = 20
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
         self.keys = UniqueKeys(store, store.path, clock)
@@ -50,6 +52,9 @@ class WriteOnce(Workload[Operation]):
         self._exposed: Sequence[str] = ()
         self._changes = 1
         """How often some node has changed its answers, as far as confirmations can tell."""
+        self._suspects: set[str] = set()
+        """The keys that some replica lacked in the latest pass of the audit."""
+        self._rounds = KeyRounds(self.keys)
 
     # -- before the faults -------------------------------------------------------------------------
 
@@ -79,8 +84,10 @@ class WriteOnce(Workload[Operation]):
         damaged = {write.key for write in (*ledger.lost, *ledger.changed)}
         workload = type(self)(self.store, self.clock)
         keys = workload.keys
-        keys.layout = workload.layout = msgspec.structs.replace(self.layout, last_audit=None)
-        for key, write in earlier.puts.items():
+        keys.layout = workload.layout = msgspec.structs.replace(
+            self.layout, owed_until=None, last_audit=None
+        )
+        for key, write in earlier.due.items():
             if key not in damaged:
                 keys.log.add(write)
         keys.acknowledged = [key for key in earlier.promised if key not in damaged]
@@ -144,8 +151,16 @@ class WriteOnce(Workload[Operation]):
             if self.layout.why_stopped:
                 return self.keys.write_through(nodes)
             ended = [one for one in self.keys.log.operations() if one.completed > seen_until]
-            seen_until = max((one.completed for one in ended), default=seen_until)
-            return [Attempt(one.node, one.error) for one in StoreLog(self.layout, ended).writes]
+            failed = [one for one in StoreLog(self.layout, ended).writes if not one.is_ok]
+            acknowledged = {
+                node: event
+                for node, event in tuple(self.keys.acknowledged_by.items())
+                if event > seen_until
+            }
+            seen_until = max(
+                [seen_until, *acknowledged.values(), *(one.completed for one in ended)]
+            )
+            return [*(Attempt(one.node, one.error) for one in failed), *map(Attempt, acknowledged)]
 
         required = required_writers(self.keys.steady_so_far(), fault_at) if is_whole else ()
         return [self._duty(new_writes, required)]
@@ -176,8 +191,20 @@ class WriteOnce(Workload[Operation]):
             if reading.error and node in self.layout.readers:
                 yield f"{node} cannot be read: {reading.error}"
 
+    def begin_audit(self, audit: Audit) -> None:
+        """See Workload."""
+        self._suspects = set()
+        if audit.goes_on:
+            self.keys.owe_no_more()
+
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
         """See Workload. Each pass reads all acknowledged writes through every node."""
+        may_fence = self.store.replicates_one_log and audit.has_recovered and not audit.down
+        earlier = self._suspects
+        is_fenced = bool(may_fence and earlier) and has_caught_up(
+            self.store, self.keys.path, self.clock
+        )
+
         readers = self.keys.path.readers
         self.layout.left_down = tuple(node for node in readers if node in audit.down)
         self.layout.last_audit = next_event()
@@ -190,8 +217,11 @@ class WriteOnce(Workload[Operation]):
         may_drop = ledger.has_fewer_copies and not audit.down
         # No later read can undo a change, but a missing write may still be on its way.
         may_improve = audit.has_recovered and (bool(lag) or may_drop) and not ledger.changed
-        is_pending = (bool(ledger.lost or ledger.split) or may_improve) and not is_late
-        return Owed(lag=lag, is_pending=is_pending, shown_at=shown_at)
+        self._suspects = {write.key for write in (*ledger.lost, *ledger.split)}
+        is_certain = is_fenced and bool(self._suspects) and self._suspects <= earlier
+        is_pending = (bool(self._suspects) or may_improve) and not (is_late or is_certain)
+        begins_fence = bool(may_fence and self._suspects) and not earlier
+        return Owed(lag=lag, is_pending=is_pending, needs_time=not begins_fence, shown_at=shown_at)
 
     def _confirmed_ledger(self) -> LedgerFindings:
         """Repeat the doubtful parts of a good audit, which may have met good replicas by luck."""
@@ -279,20 +309,23 @@ class WriteOnce(Workload[Operation]):
 
     # -- in a storm --------------------------------------------------------------------------------
 
-    def stored(self) -> list[Operation]:
+    def next_round(self, round_: NextRound) -> None:
         """See Workload."""
-        return [write for write in self.keys.so_far().writes if write.is_ok]
-
-    def adopt(self, data: Sequence[Operation], first: Self) -> None:
-        """See Workload."""
-        self.keys.adopt(data)
-        self.layout.readers = first.layout.readers
-        self.layout.has_no_followers = all(write.is_ok for write in first.keys.so_far().writes)
+        super().next_round(round_)
+        keys = self.keys
+        self._rounds.begin(round_)
+        self.layout = keys.layout
+        self._exposed = ()
+        self._changes = 1
+        duty = self._duty(partial(keys.write_through, stage=TrialStage.BASELINE), required=())
+        probe = partial(find_unmet, [duty], self.clock)
+        if problems := await_no_problems(probe, self.clock, round_.timeout_s):
+            raise NotReadyError(problems[0])
 
     @property
-    def reads_all_anyway(self) -> bool:
+    def has_unread(self) -> bool:
         """See Workload."""
-        return self.layout.reads_own_copies
+        return self._rounds.archive.has_unread
 
 
 def unique_keys(workloads: WorkloadSet) -> list[UniqueKeys]:

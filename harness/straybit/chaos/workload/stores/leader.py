@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from contextlib import closing
+from collections.abc import Collection, Sequence
 
 from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.chaos.workload.stores.store import Store
 
@@ -16,9 +16,10 @@ RIVALS_TIMEOUT_S = 3.0
 POLL_INTERVAL_S = 0.2
 
 
-def find_leader(store: Store, clock: WorkloadClock, *, skip: Collection[str]) -> str:
-    """Return the leader, unless it is in `skip`. Raises InvalidTrial if there is none in time."""
-    nodes = [node for node in store.nodes_with(Kind.LEADER) if node not in skip]
+def ask_for_leaders(
+    store: Store, nodes: Sequence[str], clock: WorkloadClock
+) -> dict[str, str | None]:
+    """Return why each of these nodes does not lead, or None if it does."""
 
     def why_no_leader(node: str) -> str | None:
         try:
@@ -28,16 +29,21 @@ def find_leader(store: Store, clock: WorkloadClock, *, skip: Collection[str]) ->
             return str(error)
         return None
 
+    return dict(zip(nodes, on_each(why_no_leader, nodes, clock), strict=True))
+
+
+def find_leader(store: Store, clock: WorkloadClock, *, skip: Collection[str]) -> str:
+    """Return the leader, unless it is in `skip`. Raises InvalidTrial if there is none in time."""
+    nodes = [node for node in store.nodes_with(Kind.LEADER) if node not in skip]
     began = clock.now()
-    with closing(clock.workers(len(nodes) or 1, "straybit-leader")) as workers:
-        while True:
-            reasons = dict(zip(nodes, workers.each(why_no_leader, nodes), strict=True))
-            leaders = [node for node in nodes if reasons[node] is None]
-            waited_s = clock.now() - began
-            has_rivals = 1 < len(leaders) < len(nodes)
-            if len(leaders) == 1 or (has_rivals and waited_s > RIVALS_TIMEOUT_S):
-                return leaders[0]
-            if waited_s > ELECTION_TIMEOUT_S:
-                reason = next(filter(None, reasons.values()), "`leader` succeeds in every node")
-                raise InvalidTrial(f"no leader within {ELECTION_TIMEOUT_S:g} s; {reason}")
-            clock.pause(POLL_INTERVAL_S)
+    while True:
+        reasons = ask_for_leaders(store, nodes, clock)
+        leaders = [node for node in nodes if reasons[node] is None]
+        waited_s = clock.now() - began
+        has_rivals = 1 < len(leaders) < len(nodes)
+        if len(leaders) == 1 or (has_rivals and waited_s > RIVALS_TIMEOUT_S):
+            return leaders[0]
+        if waited_s > ELECTION_TIMEOUT_S:
+            reason = next(filter(None, reasons.values()), "`leader` succeeds in every node")
+            raise InvalidTrial(f"no leader within {ELECTION_TIMEOUT_S:g} s; {reason}")
+        clock.pause(POLL_INTERVAL_S)

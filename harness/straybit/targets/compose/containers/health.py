@@ -63,6 +63,8 @@ class ContainerHealth:
         services = self._services
         if name not in services.names and service_of(name) not in services.hints.healthy:
             return ""  # a job that has finished
+        if name in self._drivers and services.is_down_on_purpose(name):
+            return f"{name} is not running"  # a paused one would let the driver time out
         if not (reason := self._drivers[name]() if name in self._drivers else self._run(name)):
             return ""
         return (

@@ -21,7 +21,7 @@ from straybit.quoting import gate
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.node_names import node_of
-from straybit.targets.stores.catalog import driver_for
+from straybit.targets.stores.catalog import driver_for, replicates_one_log
 from straybit.targets.stores.driver import ABSENT_KEY, KINDS, Driver, FollowerError, LoginError
 from straybit.targets.stores.node import StoreNode, StoreRun
 from straybit.targets.stores.settings import SECRETS, StoreSettings
@@ -162,7 +162,7 @@ class DrivenStore:
             self._connect,
             keeps_data_s=self._services.hints.keeps_data_s,
             takes_long_values=True,
-            replicates_one_log=True,
+            replicates_one_log=replicates_one_log(settings.kind),
             load=Load(settings.rate, settings.max_megabytes),
             advice=dict.fromkeys([Kind.SCAN, Kind.GET], advice),
         )

@@ -69,6 +69,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `message_check` is the one of the `checks` that logs a wrong checksum in a routine message,
     and `write_check` the one that logs a changed write.
     Set `is_linearizable` only if the store documents that for its driver's defaults.
+    Set `replicates_one_log` only if all replicas of some data apply the same writes in one order.
     Raise `recovery_budget_s` if the default timers of the store need more.
     """
 
@@ -88,6 +89,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     message_check: str = ""
     write_check: str = ""
     is_linearizable: bool = False
+    replicates_one_log: bool = False
     recovery_budget_s: int = RECOVERY_BUDGET_S
 
 

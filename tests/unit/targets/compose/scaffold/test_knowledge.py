@@ -59,9 +59,7 @@ def test_every_command_is_a_valid_script(store):
             for count in (1, 3):
                 match = RoleMatch(store, role, variables).with_variables(count=count)
                 match = match.with_variables(client=match.render(client))
-                scripts += map(
-                    match.render, [store.login, role.login, role.flush, *templates]
-                )
+                scripts += map(match.render, [store.login, role.login, role.flush, *templates])
     for script in set(scripts):
         assert subprocess.run(["sh", "-n", "-c", script], check=False).returncode == 0, script
 

@@ -1,0 +1,74 @@
+"""The writes of a storm's earlier rounds, which later faults must not harm either.
+
+Reading all of them after each round would take quadratic time. So each round reads a sample,
+and only the last one reads all. That may be a million, so it goes through them part by part,
+and hands its audit only those that look wrong.
+"""
+
+from __future__ import annotations
+
+import random
+from collections import defaultdict, deque
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import TypeVar
+
+from straybit.chaos.history.operations import Operation
+from straybit.chaos.history.packing import pack, unpack
+
+T = TypeVar("T")
+
+WRITES_PER_PART = 10_000
+"""The last round reads about this many at a time. It stops for an audit if as many look wrong."""
+
+
+class Archive:
+    """The writes of keys that nothing will write again. A sample has `sample_size` keys."""
+
+    def __init__(self, sample_size: int) -> None:
+        self._sample_size = sample_size
+        self._unread: deque[bytes] = deque()
+        self._examples: list[list[Operation]] = []
+
+    @property
+    def has_unread(self) -> bool:
+        """Whether `sweep` has yet to read some of it."""
+        return bool(self._unread)
+
+    def add(self, writes: Sequence[Operation], dice: random.Random) -> None:
+        """Add all writes of some keys."""
+        by_key = defaultdict(list)
+        for write in writes:
+            by_key[write.key].append(write)
+        if by_key:
+            self._unread.append(pack(writes))
+            self._examples += _spread(list(by_key.values()), self._sample_size, dice)
+
+    def sample(self, dice: random.Random) -> list[Operation]:
+        """Return the writes of a few keys of every age."""
+        examples = _spread(self._examples, self._sample_size, dice)
+        return [write for writes in examples for write in writes]
+
+    def sweep(
+        self, find_suspects: Callable[[Sequence[Operation]], Collection[str]]
+    ) -> list[Operation]:
+        """Hand all writes to a function that reads them. Return those of the keys that it names."""
+        suspects: list[Operation] = []
+        while self._unread and len(suspects) < WRITES_PER_PART:
+            part: list[Operation] = []
+            while self._unread and len(part) < WRITES_PER_PART:
+                part += unpack(self._unread.popleft())
+            suspects += writes_of(find_suspects(part), part)
+        return suspects
+
+
+def writes_of(keys: Collection[str], writes: Iterable[Operation]) -> list[Operation]:
+    """Return the writes of some keys."""
+    return [write for write in writes if write.key in keys]
+
+
+def _spread(items: Sequence[T], size: int, dice: random.Random) -> list[T]:
+    """Take one from each of `size` equal parts."""
+    if len(items) <= size:
+        return list(items)
+    bounds = [len(items) * part // size for part in range(size + 1)]
+    return [items[dice.randrange(*bounds[part : part + 2])] for part in range(size)]
