@@ -1,8 +1,10 @@
 """Stores with cheap operations get a load, whole values, and a comparison of their replicas."""
 
+from collections import Counter
+
 import pytest
 
-from straybit import Kill, TrialFailed
+from straybit import Kill, Step, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.history.operations import Origin, Put
@@ -32,6 +34,16 @@ def test_one_setting_fixes_the_rate(simulated, rate):
     with as_workload(simulated, replicas(simulated.clock), load=Load(rate)):
         count = len(writes_during_fault(hold(simulated)))
     assert count == pytest.approx(2 * (rate + 15), abs=3, rel=0.1)
+
+
+def test_the_load_ends_some_time_after_the_fault(simulated):
+    """The steady writes go on."""
+    with as_workload(simulated, replicas(simulated.clock), load=Load(100)):
+        with simulated.trial(Step(Kill("gossip-1"), for_s=1)) as trial:
+            trial.watch(30)
+    puts = [one for one in trial.history.log if isinstance(one.request, Put)]
+    by_second = Counter(int(put.began - trial.history.start) for put in puts)
+    assert by_second[15] > 100 > 20 > by_second[25] > 10
 
 
 def test_a_slow_store_gets_pauses(simulated):

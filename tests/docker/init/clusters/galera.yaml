@@ -1,4 +1,5 @@
 # Three nodes of Galera. If all of them were killed, they find each other again by themselves.
+# After a clean stop of all, the last one begins a new cluster.
 x-node: &node
   image: straybit-store:mariadb
   entrypoint: sh /start.sh
@@ -21,6 +22,9 @@ configs:
           --innodb-flush-log-at-trx-commit=1 --binlog-format=row --wsrep-on \
           --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-provider-options=gcache.size=16M \
           --wsrep-cluster-address=gcomm://galera-1,galera-2,galera-3 --wsrep-node-address=$$(hostname -i)
+      if grep -qs 'safe_to_bootstrap: 1' /data/grastate.dat; then
+          set -- "$$@" --wsrep-new-cluster
+      fi
       if [ -e /data/mysql ]; then
           position=$$(mariadbd "$$@" --wsrep-recover 2>&1 | sed -n 's/.*Recovered position: \([^,]*\).*/\1/p')
           exec mariadbd "$$@" --wsrep-start-position="$$position"

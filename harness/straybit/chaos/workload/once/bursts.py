@@ -24,6 +24,8 @@ INTERVAL_S = 0.2
 BUSY_SHARE = 0.6
 MAX_RATE = 1200.0
 """The most writes a second, for all stores together, unless a rate is fixed."""
+AFTER_FAULT_S = 20.0
+"""The load ends this long after a fault. A broken cluster would otherwise use up its data."""
 
 
 class Bursts:
@@ -38,6 +40,7 @@ class Bursts:
         self._busy_s = INTERVAL_S * (BUSY_SHARE if load.rate is None else 1)
         self._began = keys.clock.now()
         self._sent = 0.0
+        self._rests_from = math.inf
         self._lock = threading.Lock()
 
     def start(self, pacer: Pacer) -> None:
@@ -60,8 +63,14 @@ class Bursts:
             limit = f"{self._load.max_megabytes:g} MB for a run"
             keys.layout.why_light = f"the load had reached its limit of {limit}"
         is_stopped = keys.layout.why_light or keys.layout.why_stopped
-        must_rest = conditions.must_wait() or conditions.is_resting()
+        must_rest = conditions.must_wait() or conditions.is_resting() or self._is_long_after_fault()
         return node in keys.accepting and not (is_stopped or must_rest)
+
+    def _is_long_after_fault(self) -> bool:
+        now = self._keys.clock.now()
+        if self._conditions.has_fault():
+            self._rests_from = now + AFTER_FAULT_S * self._conditions.slow_motion
+        return now >= self._rests_from
 
     def _take(self, number: int) -> bool:
         """Claim a write of a burst. What earlier ones have missed is not made up for."""
