@@ -28,6 +28,8 @@ WRITE_BYTES = 190
 """The mean size of a key with its value."""
 STORM_TIMEOUT_S = 2.0
 """A write may hang long after a failover. Its client would miss the next faults of a storm."""
+AFTER_FAULT_S = 20.0
+"""The load of a trial ends this long after a fault. A broken cluster would use up its data."""
 
 
 class Bursts:
@@ -44,6 +46,7 @@ class Bursts:
         self._busy_s = INTERVAL_S * (BUSY_SHARE if load.rate is None else 1)
         self._began = keys.clock.now()
         self._sent = 0.0
+        self._rests_from = math.inf
         self._lock = threading.Lock()
 
     def start(self, pacer: Pacer) -> None:
@@ -66,8 +69,14 @@ class Bursts:
             limit = f"{self._load.max_megabytes:g} MB for a run"
             keys.layout.why_light = f"the load had reached its limit of {limit}"
         is_stopped = keys.layout.why_light or keys.layout.why_stopped
-        must_rest = conditions.must_wait() or conditions.is_resting()
+        must_rest = conditions.must_wait() or conditions.is_resting() or self._is_long_after_fault()
         return node in keys.accepting and not (is_stopped or must_rest)
+
+    def _is_long_after_fault(self) -> bool:
+        now = self._keys.clock.now()
+        if self._conditions.has_fault() and self._conditions.storm_s is None:
+            self._rests_from = now + AFTER_FAULT_S * self._conditions.slow_motion
+        return now >= self._rests_from
 
     def _take(self, number: int) -> bool:
         """Claim a write of a burst. What earlier ones have missed is not made up for."""
