@@ -43,7 +43,8 @@ def test_the_load_ends_some_time_after_the_fault(simulated):
             trial.watch(30)
     puts = [one for one in trial.history.log if isinstance(one.request, Put)]
     by_second = Counter(int(put.began - trial.history.start) for put in puts)
-    assert by_second[15] > 100 > 20 > by_second[25] > 10
+    assert by_second[15] > 100
+    assert 10 < by_second[25] < 20
 
 
 def test_a_slow_store_gets_pauses(simulated):
@@ -157,13 +158,16 @@ def test_a_replica_has_time_to_get_such_a_write(simulated):
     read = nodes[2].read
     with as_workload(simulated, nodes, replicates_one_log=True):
         with simulated.trial(Kill("gossip-1")) as trial:
-            keys = time_out_once(nodes, nodes)
+            shown = set(nodes[2].data)
+            time_out_once(nodes, nodes)
             trial.watch(1)
             arrives_at = simulated.clock.now() + 4
 
             def read_late(wanted):
-                hidden = keys if simulated.clock.now() < arrives_at else ()
-                return {key: value for key, value in read(wanted).items() if key not in hidden}
+                values = read(wanted)
+                if simulated.clock.now() >= arrives_at:
+                    return values
+                return {key: value for key, value in values.items() if key in shown}
 
             nodes[2].read = read_late
         trial.expect_recovered()

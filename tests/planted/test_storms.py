@@ -346,11 +346,11 @@ def test_a_relapse_has_only_the_budget(simulated, nodes):
         play(simulated, Storm(plan=KILL, rounds=2))
 
 
-def test_a_short_relapse_is_only_named(simulated, mixed_nodes):
-    """The round is tried again."""
-    after_round(simulated, 2, lambda: break_for(simulated, mixed_nodes[:1], "read", 1))
-    trial = play(simulated, Storm(plan=KILL, rounds=1))
-    assert re.search("round 3 proves nothing: .*LOADING", "\n".join(describe_storm(trial.record)))
+def test_a_relapse_within_the_budget_only_delays_the_next_round(simulated, nodes):
+    """That is the twin."""
+    after_round(simulated, 2, lambda: break_for(simulated, nodes, "write", 3))
+    _, _, delayed = play(simulated, Storm(plan=KILL, rounds=1)).record.rounds
+    assert delayed.took_s > 3
 
 
 def test_a_node_that_cannot_be_read_has_not_recovered(simulated, nodes):
@@ -385,7 +385,7 @@ def test_a_store_that_begins_to_drop_deletes_fails(simulated, monkeypatch):
 
     monkeypatch.setattr(simulated._trials.storm_watcher, "round_began", break_before_round_3)
     with with_workload(simulated, dict.fromkeys(NODES, client)):
-        with pytest.raises(TrialFailed, match="DELETE no longer works"):
+        with pytest.raises(TrialFailed, match=r"Round 3 .* came back after a delete"):
             play(simulated, Storm(plan=KILL, rounds=1))
 
 
@@ -542,9 +542,10 @@ def test_the_same_seed_gives_the_same_history_in_the_simulator():
         with SimBackend() as backend:
             cluster = backend.start(Topology((Region("eu", 3, 1),)), seed=seed)
             with with_workload(cluster, max_writes=10):
-                record = play(cluster, Storm(rounds=2, hold_s=[1])).record
-        log = [operation for one in cluster.system.trials.histories for operation in one.log]
-        return record.rounds, [
+                trial = play(cluster, Storm(rounds=2, hold_s=[1]))
+        histories = map(trial._rounds.history_of, trial._rounds.finished)
+        log = [operation for one in histories for operation in one.log]
+        return trial.record.rounds, [
             msgspec.structs.replace(one, invoked=0, completed=0, reading=0) for one in log
         ]
 

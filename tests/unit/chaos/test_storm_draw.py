@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from straybit import BitFlip, Kill, Storm
+from straybit import BitFlip, Kill, Pause, Storm
 from straybit.chaos.storm.draw import draw_rounds
 from straybit.chaos.storm.kinds import KINDS
 from straybit.chaos.storm.value import HOLD_S
@@ -29,6 +29,20 @@ def test_single_faults_come_before_pairs():
     assert len(rounds[len(ALL)]) == 2
     assert set(map(len, rounds)) == {1, 2, 3}
     assert {len(step.victims) for steps in rounds for step in steps} == {1, 2, 5}
+
+
+def test_quick_kills_come_first_and_take_turns():
+    """They hit the leader, any node, and all. Only a fault that the test has named is earlier."""
+    kill, pause = KINDS[Kill], KINDS[Pause]
+    drawn = draw_rounds(0, ALL, node_count=3, hold_s=HOLD_S, first=[pause], quick=kill)
+    rounds = list(itertools.islice(drawn, 200))
+    are_quick = [steps[0].for_s == 0 for steps in rounds]
+    assert rounds[0][0].kind is pause
+    assert are_quick[1:5] == [True, True, True, False]
+    assert {step.kind for (step,) in rounds[: len(ALL) + 3]} == set(ALL)
+    assert all(sum(are_quick[start : start + 4]) == 3 for start in range(len(ALL) + 3, 196))
+    victims = {steps[0].victims for steps in itertools.compress(rounds, are_quick)}
+    assert victims == {(0,), (1,), (2,), (0, 1, 2)}
 
 
 @pytest.mark.parametrize("node_count", [1, 2, 3, 6])

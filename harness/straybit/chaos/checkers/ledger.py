@@ -10,6 +10,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from functools import lru_cache
+from weakref import WeakKeyDictionary
 
 import msgspec
 
@@ -68,11 +71,45 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
 
 def store_logs(history: TrialHistory) -> list[StoreLog]:
     """Return the workload's operations on each store."""
+    if history.ended is None:
+        return [StoreLog(layout, history.log) for layout in history.stores]
+    return _finished_logs(_Finished(history.ended, history.log, history.stores))
+
+
+@dataclass(frozen=True, eq=False)
+class _Finished:
+    """The parts of a history that nothing changes any more. Only the same objects are equal."""
+
+    ended: float
+    log: list[Operation]
+    stores: list[StoreLayout]
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _Finished) and self._identity() == other._identity()
+
+    def __hash__(self) -> int:
+        return hash(self._identity())
+
+    def _identity(self) -> tuple[object, ...]:
+        return self.ended, id(self.log), len(self.log), id(self.stores)
+
+
+@lru_cache(maxsize=1)  # the outcome, each promise and the report all ask for the latest history
+def _finished_logs(history: _Finished) -> list[StoreLog]:
     return [StoreLog(layout, history.log) for layout in history.stores]
 
 
 def check_ledger(store: StoreLog) -> LedgerFindings:
     """Compare the acknowledged writes with the last reading of each node, in linear time."""
+    if store not in _LEDGERS:
+        _LEDGERS[store] = _compare(store)
+    return _LEDGERS[store]
+
+
+_LEDGERS: WeakKeyDictionary[StoreLog, LedgerFindings] = WeakKeyDictionary()
+
+
+def _compare(store: StoreLog) -> LedgerFindings:
     audit = store.audit.values()
     changed: set[str] = set()
     changed_on = set()

@@ -215,7 +215,8 @@ class Phases:
         try:
             self._reserve()
             self._log.end_superseded()
-            self._late_harm.check(unless_recent=True)
+            if not (self._workloads and self._workloads.is_in_storm):  # that never stops looking
+                self._late_harm.check(unless_recent=True)
             if self._tracer is not None:
                 self._tracer.start()
             self._prepare_faults()

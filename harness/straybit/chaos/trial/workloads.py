@@ -125,6 +125,11 @@ class Workloads:
                 self.current.stop()
 
     @property
+    def is_in_storm(self) -> bool:
+        """Whether the current workloads go on from one trial to the next."""
+        return self._storm is not None and self.current is not None
+
+    @property
     def has_unread(self) -> bool:
         """Whether the last round of a storm has left some earlier data for another one."""
         return any(workload.has_unread for workload in self.current or ())

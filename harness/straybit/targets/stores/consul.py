@@ -5,10 +5,11 @@ from __future__ import annotations
 import json
 from base64 import b64decode
 from collections.abc import Collection, Mapping
+from os.path import commonprefix
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.targets.stores.driver import FollowerError, LoginError, before_sending, prefixes_of
+from straybit.targets.stores.driver import FollowerError, LoginError, before_sending, ranges_of
 from straybit.targets.stores.http import HttpDriver, StatusError
 from straybit.targets.stores.settings import DEFAULT, StoreSettings
 
@@ -75,7 +76,7 @@ class ConsulDriver(HttpDriver[ConsulSettings]):
         """See Connection."""
         return {
             pair["Key"].partition("/")[2]: _value_in(pair)
-            for prefix in prefixes_of(keys)
+            for prefix in map(commonprefix, ranges_of(keys))
             for pair in self._ask("GET", self._path(prefix, "stale&recurse"))
         }
 

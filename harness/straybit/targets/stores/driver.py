@@ -216,6 +216,10 @@ def batches_of(keys: Collection[str]) -> Iterator[list[str]]:
         yield batch
 
 
-def prefixes_of(keys: Collection[str]) -> list[str]:
-    """Return prefixes that cover these keys. Each stands for at most 256 that count in hex."""
-    return sorted({key[:-2] for key in keys or [ABSENT_KEY]})
+def ranges_of(keys: Collection[str]) -> list[tuple[str, str]]:
+    """Return the first and last key of ranges that cover these keys.
+
+    Each has at most 256 keys that count in hex.
+    """
+    groups = itertools.groupby(sorted(keys or [ABSENT_KEY]), lambda key: key[:-2])
+    return [(group[0], group[-1]) for group in (list(keys) for _, keys in groups)]

@@ -10,7 +10,7 @@ from http.client import HTTPConnection
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.targets.stores.driver import FollowerError, LoginError, prefixes_of
+from straybit.targets.stores.driver import FollowerError, LoginError, ranges_of
 from straybit.targets.stores.http import HttpDriver, HttpReply, StatusError, exchange
 from straybit.targets.stores.settings import StoreSettings
 
@@ -65,8 +65,8 @@ class EtcdDriver(HttpDriver[EtcdSettings]):
     def _key(self, key: str) -> str:
         return _encode(f"{self.run.name}/{key}".encode())
 
-    def _range(self, prefix: str) -> dict[str, str]:
-        return {"key": self._key(prefix), "range_end": self._key(f"{prefix}~")}
+    def _range(self, first: str, last: str) -> dict[str, str]:
+        return {"key": self._key(first), "range_end": self._key(f"{last}~")}
 
     def put(self, key: str, value: bytes) -> None:
         """See Connection."""
@@ -94,8 +94,8 @@ class EtcdDriver(HttpDriver[EtcdSettings]):
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
         """See Connection."""
         values = {}
-        for prefix in prefixes_of(keys):
-            values.update(self._values({**self._range(prefix), "serializable": True}))
+        for first, last in ranges_of(keys):
+            values.update(self._values({**self._range(first, last), "serializable": True}))
         return values
 
     def _values(self, request: Mapping[str, object]) -> dict[str, bytes]:
@@ -117,7 +117,7 @@ class EtcdDriver(HttpDriver[EtcdSettings]):
 
     def remove_data(self) -> None:
         """See Driver."""
-        self.ask("/v3/kv/deleterange", self._range(""))
+        self.ask("/v3/kv/deleterange", self._range("", ""))
 
 
 def _encode(data: bytes) -> str:

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 
 from straybit.chaos.history.operations import Delete, Origin, Put, PutIf, TrialStage
 from straybit.chaos.workload.mixed.keys import HotKey, KeyPool
 from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.protocol import on_each, read_each
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.stores.connection import Connection, Kind
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 
 SMALL_BYTES = 100
+READERS_PER_NODE = 8
+"""How many clients read back at once, if the store takes a load."""
 
 
 @dataclass(frozen=True)
@@ -86,3 +89,21 @@ class LoggedKeys:
         )
         with self.store.connection(node, timeout_s) as connection:
             yield KeyRequests(connection, recorder, self.store.stores_objects)
+
+    def read_back(
+        self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]
+    ) -> None:
+        """Call `read` for each name of each node. Only the log has the errors."""
+
+        def read_share(share: tuple[str, Sequence[str]]) -> None:
+            node, own_names = share
+            with suppress(Exception), self.requests(node, TrialStage.RECOVERY) as requests:
+                read_each(own_names, partial(read, requests))
+
+        count = 1 if self.store.load is None else READERS_PER_NODE
+        shares = [
+            (node, own_names[first::count])
+            for node, own_names in names.items()
+            for first in range(min(count, len(own_names)))
+        ]
+        on_each(read_share, shares, self.clock, in_turn=self.store.has_rotation)

@@ -7,7 +7,6 @@ keys, and the others belong to the next. A key that is written during its audit 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 
 import msgspec
 
@@ -24,8 +23,8 @@ from straybit.chaos.history.operations import (
 )
 from straybit.chaos.workload.archive import Archive, writes_of
 from straybit.chaos.workload.mixed.keys import HotKey
-from straybit.chaos.workload.mixed.requests import LoggedKeys
-from straybit.chaos.workload.protocol import NextRound, on_each, read_each
+from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
+from straybit.chaos.workload.protocol import NextRound
 
 SAMPLE_SIZE = 4
 
@@ -97,19 +96,14 @@ class HotKeyRounds:
         self._older = set()
 
     def _find_suspects(self, writes: Sequence[Operation], layout: StoreLayout) -> set[str]:
-        store = self._keys.store
-        scratch = LoggedKeys(store, layout.name, self._keys.clock)
-        names = dict.fromkeys(write.key for write in writes)
+        scratch = LoggedKeys(self._keys.store, layout.name, self._keys.clock)
+        names = list(dict.fromkeys(write.key for write in writes))
 
-        def read_through(node: str) -> None:
-            with (
-                suppress(Exception),  # the log has it
-                scratch.requests(node, TrialStage.RECOVERY) as requests,
-            ):
-                in_a_row = (name for name in names for _ in range(layout.server_count))
-                read_each(in_a_row, lambda name: requests.get(self._pool.named(name)))
+        def read(requests: KeyRequests, name: str) -> None:
+            for _ in range(layout.server_count):
+                requests.get(self._pool.named(name))
 
-        on_each(read_through, layout.readers, scratch.clock, in_turn=store.has_rotation)
+        scratch.read_back(dict.fromkeys(layout.readers, names), read)
         logs = HotKeyLog(layout, [*writes, *scratch.log.operations()]).keys.values()
         lasting = [log for log in logs if not log.has_expired]
         suspects = {log.key for log in lasting if not _is_intact(log, layout)}

@@ -91,7 +91,7 @@ class SteadyClients:
         pace = Pace(
             self.tryout.usual_read_s,
             clients=len(clients) * conditions.slow_motion * conditions.store_count,
-            max_per_s=self._max_per_s(conditions),
+            max_per_s=self._max_per_s() / conditions.lightness,
         )
 
         def take_turn(client: _Client) -> float:
@@ -102,11 +102,10 @@ class SteadyClients:
         for client in clients:
             pacer.repeat(partial(take_turn, client), after_s=pace.draw_pause_s(client.dice) / 2)
 
-    def _max_per_s(self, conditions: Conditions) -> float:
+    def _max_per_s(self) -> float:
         """More operations on so few keys would only make the search for an order too long."""
-        if (load := self.keys.store.load) is None:
-            return MAX_OPERATIONS_PER_S / conditions.lightness
-        return min(MAX_OPERATIONS_PER_S, load.rate or math.inf)
+        load = self.keys.store.load
+        return min(MAX_OPERATIONS_PER_S, (load and load.rate) or math.inf)
 
     def _send_next(self, client: _Client, pace: Pace) -> float:
         """Return the pause before the client's next operation."""

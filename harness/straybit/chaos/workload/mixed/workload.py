@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import random
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -36,8 +36,6 @@ from straybit.chaos.workload.protocol import (
     Owed,
     Workload,
     layout_for_next_round,
-    on_each,
-    read_each,
 )
 from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.stores.connection import Kind
@@ -215,7 +213,7 @@ class HotKeys(Workload):
             for _ in range(reads_in_a_row(self.layout)):
                 requests.get(self._keys.pool.named(name))
 
-        self._through_each(shuffled, read)
+        self._keys.read_back(shuffled, read)
         later = self._keys.log.operations(after=since)
         return any(read.is_ok and read.stage is TrialStage.RECOVERY for read in later)
 
@@ -232,19 +230,7 @@ class HotKeys(Workload):
             for _ in range(self.layout.server_count):
                 requests.list(pages[name])
 
-        self._through_each(dict.fromkeys(nodes, tuple(pages)), list_page)
-
-    def _through_each(
-        self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]
-    ) -> None:
-        def through(node: str) -> None:
-            with (
-                suppress(Exception),  # the log has it
-                self._keys.requests(node, TrialStage.RECOVERY) as requests,
-            ):
-                read_each(names[node], lambda name: read(requests, name))
-
-        on_each(through, list(names), self.clock, in_turn=self.store.has_rotation)
+        self._keys.read_back(dict.fromkeys(nodes, tuple(pages)), list_page)
 
     # -- in a storm --------------------------------------------------------------------------------
 
