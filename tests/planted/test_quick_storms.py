@@ -150,7 +150,7 @@ def test_a_minute_is_enough_for_every_kind(simulated):
         trial = play(simulated, Storm(seconds=60))
     trial.expect_recovered()
     text = "\n".join(describe_storm(trial.record))
-    assert [round_.is_quick for round_ in trial.record.rounds[:5]] == [0, 1, 1, 1, 0]
+    assert [round_.is_quick for round_ in trial.record.rounds[:6]] == [0, 1, 1, 1, 1, 0]
     assert re.search(r"^\d+ faults under [\d,]+ operations, of which [\d,]+ succeeded$", text, re.M)
     assert "not reached" not in text
 

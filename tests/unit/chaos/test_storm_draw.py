@@ -38,9 +38,9 @@ def test_quick_kills_come_first_and_take_turns():
     rounds = list(itertools.islice(drawn, 200))
     are_quick = [steps[0].for_s == 0 for steps in rounds]
     assert rounds[0][0].kind is pause
-    assert are_quick[1:5] == [True, True, True, False]
-    assert {step.kind for (step,) in rounds[: len(ALL) + 3]} == set(ALL)
-    assert all(sum(are_quick[start : start + 4]) == 3 for start in range(len(ALL) + 3, 196))
+    assert are_quick[1:6] == [True, True, True, True, False]
+    assert {step.kind for (step,) in rounds[: len(ALL) + 4]} == set(ALL)
+    assert all(sum(are_quick[start : start + 5]) == 4 for start in range(len(ALL) + 4, 195))
     victims = {steps[0].victims for steps in itertools.compress(rounds, are_quick)}
     assert victims == {(0,), (1,), (2,), (0, 1, 2)}
 

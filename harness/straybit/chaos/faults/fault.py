@@ -36,6 +36,8 @@ class Fault(ABC):
     """Whether it takes `services` away. A recovery is only timed if a probe has noticed that."""
     halts = False
     """Whether `services` do not run, so that a restart ends it."""
+    is_crash = False
+    """Whether `services` lose their memory without warning, so that the moment matters."""
     only_delays = False
     """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
     is_control = False

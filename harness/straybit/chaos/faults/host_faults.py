@@ -232,6 +232,7 @@ class _Outage(_OnHost):
 
 
 class _Killed(_Outage):
+    is_crash = True
     _partial_failure = BackendError
 
     def _interrupt(self, nodes: Sequence[str]) -> None:

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import SCHEMA, TrialHistory
 from straybit.journal.file import encode_json
 from straybit.old_files import histories as format_1
+from straybit.quoting import gate
 
 HISTORIES = "histories.ndjson"
 """The name of the file, beside the report of a pytest run."""
@@ -25,6 +28,22 @@ _DECODERS: dict[int, msgspec.json.Decoder[Any]] = {
     1: msgspec.json.Decoder(format_1.TrialHistory),
     SCHEMA: msgspec.json.Decoder(TrialHistory),
 }
+
+
+def mask_history(history: TrialHistory) -> TrialHistory:
+    """Return `gate.mask_data(history)`, without searching the keys that a workload has made up."""
+
+    @cache
+    def has_secret(*texts: str) -> bool:
+        return any(gate.mask(text) != text for text in texts)
+
+    def mask(one: Operation) -> Operation:
+        texts = one.node, one.store, one.link, one.bucket, one.error, one.http.code
+        is_plain = one.origin.is_workload and not has_secret(*texts, one.result or "")
+        return one if is_plain else gate.mask_data(one)
+
+    masked = gate.mask_data(msgspec.structs.replace(history, log=[]))
+    return msgspec.structs.replace(masked, log=list(map(mask, history.log)))
 
 
 def append_histories(path: Path, histories: Iterable[TrialHistory]) -> None:

@@ -29,10 +29,11 @@ T = TypeVar("T")
 LEAD_IN_S = 1
 """How long the workload runs before the first fault, and after a node is back."""
 ROUND_SIZES = (1, 2, 2, 2, 3)
-QUICK_AIMS = (Aim.LEADER, Aim.NODE, Aim.EVERYBODY)
-QUICK_LEAD_IN_S = (0.2, 0.4, 0.6)
-QUICK_KILLS = 18
-"""How many come for each round of all kinds: three in a row, if there are six kinds."""
+QUICK_AIMS = (Aim.LEADER, Aim.NODE, Aim.EVERYBODY, Aim.EVERYBODY)
+"""Killing all nodes takes hardly longer than killing one."""
+QUICK_LEAD_IN_S = 0.2
+QUICK_KILLS = 24
+"""How many come for each round of all kinds: four in a row, if there are six kinds."""
 
 
 @dataclass(frozen=True)
@@ -93,8 +94,8 @@ def _quick_kills(
     dice: random.Random, kind: FaultKind, node_count: int
 ) -> Iterator[list[DrawnStep]]:
     drawer = _Drawer(dice, [kind], node_count, [0])
-    for aim, at_s in zip(_deck(dice, QUICK_AIMS), _deck(dice, QUICK_LEAD_IN_S), strict=False):
-        yield [drawer.aimed(kind, aim, at_s)]
+    for aim in _deck(dice, QUICK_AIMS):
+        yield [drawer.aimed(kind, aim, QUICK_LEAD_IN_S)]
 
 
 def _combinations(

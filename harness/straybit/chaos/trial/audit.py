@@ -74,9 +74,9 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
     audit = Audit(since=since, down=down, has_recovered=has_recovered, goes_on=workloads.goes_on)
     if audit.has_recovered:
         deadlines.append(observer.deadline(budget_s, since=since))
-    for of_one_type in workloads.by_type():
-        on_each_store(lambda workload: workload.begin_audit(audit), of_one_type)
-        rounds = await_owed(observer, partial(_read_owed, of_one_type, audit), deadlines)
+    for together in [list(workloads)] if workloads.is_running else workloads.by_type():
+        on_each_store(lambda workload: workload.begin_audit(audit), together)
+        rounds = await_owed(observer, partial(_read_owed, together, audit), deadlines)
         observer.fetch_log()
         _keep_catching_up(observer, rounds)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from operator import attrgetter
@@ -143,7 +143,8 @@ class Observer:
         if self.workloads is not None:
             for fault in faults:
                 fault.aim(self.workloads)
-        periods = self._log.apply_together(faults)
+        with self.workloads.rushing() if self.workloads and faults[0].is_crash else nullcontext():
+            periods = self._log.apply_together(faults)
         self._periods |= periods
         self.history.faults += periods.values()
 

@@ -6,7 +6,7 @@ import math
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Sequence
-from contextlib import closing
+from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar, Self, TypeVar
@@ -165,6 +165,10 @@ class Workload(ABC):
 
     def write_now(self) -> None:  # noqa: B027 - optional
         """Write once through each node and wait for that, if the latest writes are easy to lose."""
+
+    def rushing(self) -> AbstractContextManager[None]:
+        """Return a context manager for the time of a kill, in which it may work harder."""
+        return nullcontext()
 
     def is_within_limits(self, write_count: int, max_writes: int) -> bool:
         """Return whether the steady writes may go on. If not, the layout says why."""

@@ -146,6 +146,17 @@ class Recorder:
         self.log.count_repeats_of(key)
         self.call(Put(key, sys.intern(digest_of(value))), partial(write, key, value))
 
+    def write_many(
+        self, values: Mapping[str, bytes], write: Callable[[Mapping[str, bytes]], None]
+    ) -> None:
+        """Log one request as a write of each key, and raise its errors."""
+        puts = (Put(key, sys.intern(digest_of(value))) for key, value in values.items())
+        operations = list(map(self._invoke, puts))
+        with self._logging_errors(*operations):
+            write(values)
+        for operation in operations:
+            self.log.complete(self._ended(operation, Status.OK))
+
     def call(self, request: Request, send: Callable[[], object]) -> None:
         """Log the write that `send` sends, and raise its errors."""
         operation = self._invoke(request)
@@ -231,15 +242,17 @@ class Recorder:
         return msgspec.structs.replace(operation, ended=self.now(), status=status, error=error)
 
     @contextmanager
-    def _logging_errors(self, operation: Operation) -> Iterator[None]:
+    def _logging_errors(self, *operations: Operation) -> Iterator[None]:
         """An ordinary error does not prove that a request had no effect: it may have been sent."""
         try:
             yield
         except Exception as error:
-            failed = self._ended(operation, _status_after(error), describe_error(error))
-            if isinstance(error, ReplyError):
-                failed = msgspec.structs.replace(failed, http=_as_http(error.reply))
-            self.log.complete(failed)
+            status, description = _status_after(error), describe_error(error)
+            for operation in operations:
+                failed = self._ended(operation, status, description)
+                if isinstance(error, ReplyError):
+                    failed = msgspec.structs.replace(failed, http=_as_http(error.reply))
+                self.log.complete(failed)
             raise
 
 

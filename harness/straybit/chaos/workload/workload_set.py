@@ -6,6 +6,7 @@ import itertools
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import TypeVar
 
@@ -74,6 +75,14 @@ class WorkloadSet:
         """Do the same before an audit. Its reads must also be alone to meet each server in turn."""
         if not self.goes_on or any(workload.store.has_rotation for workload in self):
             self.stop()
+
+    @contextmanager
+    def rushing(self) -> Iterator[None]:
+        """See `Workload.rushing`."""
+        with ExitStack() as stack:
+            for workload in self:
+                stack.enter_context(workload.rushing())
+            yield
 
     def write_now(self) -> None:
         """Write once through each node, and wait for the results."""

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import msgspec
 
+from straybit.chaos.history.file import mask_history
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.file import encode_json
 from straybit.journal.storms import StormRound
@@ -49,23 +50,23 @@ class StormSpool:
 
     def save_test(self, test: ReportedTest) -> None:
         """Store a test with all its storms so far."""
-        self._append(self._entries, _Entry(test=test))
+        self._append(self._entries, gate.mask_data(_Entry(test=test)))
 
     def add_round(self, round_: StormRound) -> None:
         """Add a round to the last storm."""
-        self._append(self._entries, _Entry(round=round_))
+        self._append(self._entries, gate.mask_data(_Entry(round=round_)))
 
     def add_history(self, history: TrialHistory) -> bool:
         """Store a history, and return whether that has worked."""
-        self._append(self._histories, history)
+        self._append(self._histories, mask_history(history))
         return self._is_writable
 
-    def _append(self, path: Path, record: msgspec.Struct) -> None:
+    def _append(self, path: Path, masked: msgspec.Struct) -> None:
         if not self._is_writable:  # the file may end in half a line
             return
         try:
             with path.open("ab") as file:
-                file.write(encode_json(gate.mask_data(record)) + b"\n")
+                file.write(encode_json(masked) + b"\n")
         except OSError:
             self._is_writable = False
 

@@ -31,6 +31,8 @@ KINDS = frozenset(
 )
 """What every driver can send, apart from the question for the leader."""
 KEYS_PER_REQUEST = 1000
+BATCH = 16
+"""The `max_batch` of a driver that has batches."""
 IDLE_S = 0.02
 """A connection that has rested for this long is checked before its use."""
 ABSENT_KEY = "absent"

@@ -10,7 +10,7 @@ from http.client import HTTPConnection
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.targets.stores.driver import FollowerError, LoginError, ranges_of
+from straybit.targets.stores.driver import BATCH, FollowerError, LoginError, ranges_of
 from straybit.targets.stores.http import HttpDriver, HttpReply, StatusError, exchange
 from straybit.targets.stores.settings import StoreSettings
 
@@ -40,6 +40,7 @@ class EtcdDriver(HttpDriver[EtcdSettings]):
         [400, 401, 403], LoginError
     )
     max_idle_s = TOKEN_LIFETIME_S
+    max_batch = BATCH
 
     def _open(self) -> HTTPConnection:
         connection = super()._open()
@@ -71,6 +72,14 @@ class EtcdDriver(HttpDriver[EtcdSettings]):
     def put(self, key: str, value: bytes) -> None:
         """See Connection."""
         self.ask("/v3/kv/put", {"key": self._key(key), "value": _encode(value)})
+
+    def add_many(self, values: Mapping[str, bytes]) -> None:
+        """See Connection."""
+        puts = [{"key": self._key(key), "value": _encode(value)} for key, value in values.items()]
+        if len(puts) == 1:
+            self.ask("/v3/kv/put", puts[0])
+        else:
+            self.ask("/v3/kv/txn", {"success": [{"request_put": put} for put in puts]})
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
         """See Connection."""

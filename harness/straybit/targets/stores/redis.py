@@ -19,6 +19,7 @@ from redis.exceptions import MovedError, NoPermissionError
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.targets.stores.driver import (
+    BATCH,
     Driver,
     FollowerError,
     LoginError,
@@ -61,6 +62,7 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and refuses writes."""
 
     settings_type = RedisSettings
+    max_batch = BATCH
     _is_cluster = False
     _own_tag: int | None = None
 
@@ -115,12 +117,16 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
 
     def add(self, key: str, value: bytes) -> None:
         """See Connection."""
+        self.add_many({key: value})
+
+    def add_many(self, values: Mapping[str, bytes]) -> None:
+        """See Connection."""
         if self._own_tag is None:
             with before_sending():
                 self._own_tag = self._find_own_tag()
             self.run.partitions.add(self._own_tag)
         try:
-            self._write("HSET", self._hash_of(self._own_tag), key, value)
+            self._write("HSET", self._hash_of(self._own_tag), *itertools.chain(*values.items()))
         except FollowerError:
             self._own_tag = None
             raise

@@ -1,5 +1,5 @@
 # Three nodes of Galera. If all of them were killed, they find each other again by themselves.
-# After a clean stop of all, the last one begins a new cluster.
+# After a clean stop of all, the first one begins a new cluster.
 x-node: &node
   image: straybit-store:mariadb
   entrypoint: sh /start.sh
@@ -22,7 +22,9 @@ configs:
           --innodb-flush-log-at-trx-commit=1 --binlog-format=row --wsrep-on \
           --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-provider-options=gcache.size=16M \
           --wsrep-cluster-address=gcomm://galera-1,galera-2,galera-3 --wsrep-node-address=$$(hostname -i)
-      if grep -qs 'safe_to_bootstrap: 1' /data/grastate.dat; then
+      has_peer() { mariadb-admin --connect-timeout=1 -h galera-2 ping || mariadb-admin --connect-timeout=1 -h galera-3 ping; }
+      if [ "$$IS_FIRST" ] && [ -e /data/grastate.dat ] && [ ! -e /data/gvwstate.dat ] && ! has_peer; then
+          sed -i 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/' /data/grastate.dat
           set -- "$$@" --wsrep-new-cluster
       fi
       if [ -e /data/mysql ]; then

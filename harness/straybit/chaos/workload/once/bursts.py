@@ -6,12 +6,17 @@ ends after a part of its interval. So a slow machine gets fewer writes, and alwa
 the time for the nodes and the probes.
 A client only uses a node whose last write was acknowledged. The steady writes find out when a node
 takes them again, so followers and nodes that are down cost nothing.
+
+The latest writes are the easiest to lose. So in a storm, each kill meets a *rush*:
+for a moment, the clients send batches without any pause.
 """
 
 from __future__ import annotations
 
 import math
 import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 
 from straybit.chaos.workload.once.keys import UniqueKeys
@@ -24,8 +29,11 @@ INTERVAL_S = 0.2
 BUSY_SHARE = 0.6
 MAX_RATE = 1200.0
 """The most writes a second, for all stores together, unless a rate is fixed."""
-WRITE_BYTES = 190
-"""The mean size of a key with its value."""
+RUSH_S = 0.2
+"""How long a rush lasts before its kill is sent."""
+MAX_RUSH_BYTES = 1_000_000
+HEAD_START_S = 10.0
+"""A storm spreads the data that a run may write over its length, and may be this far ahead."""
 STORM_TIMEOUT_S = 2.0
 """A write may hang long after a failover. Its client would miss the next faults of a storm."""
 AFTER_FAULT_S = 20.0
@@ -39,7 +47,8 @@ class Bursts:
         self._keys = keys
         self._load = load
         self._conditions = conditions
-        self._per_burst = INTERVAL_S * _choose_rate(load, conditions)
+        divisor = conditions.store_count * conditions.slow_motion
+        self._per_burst = INTERVAL_S * (MAX_RATE / divisor if load.rate is None else load.rate)
         self._timeout_s = None
         if conditions.storm_s is not None:
             self._timeout_s = STORM_TIMEOUT_S * conditions.slow_motion
@@ -47,6 +56,8 @@ class Bursts:
         self._began = keys.clock.now()
         self._sent = 0.0
         self._rests_from = math.inf
+        self._rushes_until_bytes = 0
+        self._bytes_before = load.written_bytes
         self._lock = threading.Lock()
 
     def start(self, pacer: Pacer) -> None:
@@ -54,14 +65,43 @@ class Bursts:
         for node in self._keys.layout.writers * CLIENTS_PER_NODE:
             pacer.repeat(partial(self._send_burst, node), after_s=0)
 
+    @contextmanager
+    def rushing(self) -> Iterator[None]:
+        """Write as fast as possible during the block, if this is a storm without a fixed rate."""
+        load = self._load
+        if self._conditions.storm_s is not None and load.rate is None:
+            self._rushes_until_bytes = load.written_bytes + MAX_RUSH_BYTES
+            self._keys.clock.pause(RUSH_S)
+        try:
+            yield
+        finally:
+            self._rushes_until_bytes = 0
+
     def _send_burst(self, node: str) -> float:
         """Return the time until the next one."""
         clock = self._keys.clock
         number = math.floor((clock.now() - self._began) / INTERVAL_S + 1e-6)
         began = self._began + number * INTERVAL_S
-        while clock.now() < began + self._busy_s and self._may_write(node) and self._take(number):
-            self._keys.write(node, is_load=True, timeout_s=self._timeout_s)
+        while self._may_write(node):
+            is_rush = self._load.written_bytes < self._rushes_until_bytes and not self._is_ahead(
+                MAX_RUSH_BYTES
+            )
+            is_due = clock.now() < began + self._busy_s and not self._is_ahead(0)
+            if not (is_rush or (is_due and self._take(number))):
+                break
+            size = self._keys.write_load(node, self._timeout_s, is_batch=is_rush)
+            with self._lock:
+                self._load.written_bytes += size
         return began + INTERVAL_S - clock.now()
+
+    def _is_ahead(self, margin_bytes: int) -> bool:
+        """Return whether a storm has written more than its share of the data so far."""
+        load, storm_s = self._load, self._conditions.storm_s
+        if not storm_s or load.rate is not None:
+            return False
+        share = (self._keys.clock.now() - self._began + HEAD_START_S) / (storm_s + 2 * HEAD_START_S)
+        allowed_bytes = share * (load.max_megabytes * 1e6 - self._bytes_before)
+        return load.written_bytes - self._bytes_before > allowed_bytes + margin_bytes
 
     def _may_write(self, node: str) -> bool:
         keys, conditions = self._keys, self._conditions
@@ -86,13 +126,3 @@ class Bursts:
                 return False
             self._sent += 1
             return True
-
-
-def _choose_rate(load: Load, conditions: Conditions) -> float:
-    """In a storm, the data that a run may write has to last until the end."""
-    if load.rate is not None:
-        return load.rate
-    rate = MAX_RATE / (conditions.store_count * conditions.slow_motion)
-    if conditions.storm_s:
-        return min(rate, load.max_megabytes * 1e6 / WRITE_BYTES / conditions.storm_s)
-    return rate

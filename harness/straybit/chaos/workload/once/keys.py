@@ -107,56 +107,64 @@ class UniqueKeys:
         self.attempt_count += 1
         return make_key(self.run, number)
 
-    def write(
-        self,
-        node: str,
-        stage: TrialStage = TrialStage.FAULT,
-        key: str = "",
-        *,
-        is_load: bool = False,
-        timeout_s: float | None = None,
-    ) -> Attempt:
+    def write(self, node: str, stage: TrialStage = TrialStage.FAULT, key: str = "") -> Attempt:
         """Write a new key through a node."""
         store = self.store
         key = key or self.new_key()
         value = self._whole_value_of(key)
         recorder = replace(self._recorder, node=node, stage=stage)
-        if is_load:
-            assert store.load is not None
-            store.load.written_bytes += len(key) + len(value)
-            self.load_count += 1
-            self.log.count_repeats_of(key)
-            recorder = replace(recorder, log=self._load_log)
         try:
-            with self._writing_connection(node, timeout_s) as connection:
+            with self._writing_connection(node) as connection:
                 send = connection.add if self.path.write is Kind.ADD else connection.put
                 store.quota.upload(partial(recorder.write, key, value, send), connection)
         except Exception as error:
-            self.accepting.discard(node)
-            if store.replicates_one_log and not isinstance(error, RefusedError):
-                with self._lock:
-                    self._doubtful.append(key)
+            self._note_failure(node, [key], error)
             return Attempt(node, describe_error(error))
         if store.stores_objects:
             store.quota.add(key, value)
+        self._note_success(node, [key], is_steady=True)
+        return Attempt(node)
+
+    def write_load(self, node: str, timeout_s: float | None, *, is_batch: bool) -> int:
+        """Write one key of the load, or as many as fit into a request. Return their bytes."""
+        recorder = replace(self._recorder, log=self._load_log, node=node)
+        values: dict[str, bytes] = {}
+        try:
+            with self.store.connection(node, timeout_s) as connection:
+                count = connection.max_batch if is_batch else 1
+                for key in (self.new_key() for _ in range(count)):
+                    values[key] = self._whole_value_of(key)
+                    self.log.count_repeats_of(key)
+                self.load_count += count
+                recorder.write_many(values, connection.add_many)
+        except Exception as error:
+            self._note_failure(node, values, error)
+        else:
+            self._note_success(node, values, is_steady=False)
+        return sum(len(key) + len(value) for key, value in values.items())
+
+    def _note_success(self, node: str, keys: Collection[str], *, is_steady: bool) -> None:
         with self._lock:
-            self.acknowledged.append(key)
-            if not is_load:
-                self.steady.append(key)
+            self.acknowledged += keys
+            if is_steady:
+                self.steady += keys
         self.acknowledged_by[node] = next_event()
         self.accepting.add(node)
-        return Attempt(node)
+
+    def _note_failure(self, node: str, keys: Collection[str], error: Exception) -> None:
+        self.accepting.discard(node)
+        if self.store.replicates_one_log and not isinstance(error, RefusedError):
+            with self._lock:
+                self._doubtful += keys
 
     def _whole_value_of(self, key: str) -> bytes:
         if self.store.stores_objects:
             return body_of(key)
         return text_of(key) if self.store.takes_long_values else value_of(key)
 
-    def _writing_connection(
-        self, node: str, timeout_s: float | None
-    ) -> AbstractContextManager[Connection]:
+    def _writing_connection(self, node: str) -> AbstractContextManager[Connection]:
         if self.checksum is None or self.store.connect_with_checksum is None:
-            return self.store.connection(node, timeout_s)
+            return self.store.connection(node)
         return nullcontext(self.store.connect_with_checksum(node, self.checksum))
 
     def write_through(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import Self
 
@@ -55,6 +56,7 @@ class WriteOnce(Workload):
         self._suspects: set[str] = set()
         """The keys that some replica lacked in the latest pass of the audit."""
         self._rounds = KeyRounds(self.keys)
+        self._bursts: Bursts | None = None
 
     # -- before the faults -------------------------------------------------------------------------
 
@@ -115,7 +117,12 @@ class WriteOnce(Workload):
         traffic = SteadyKeys(self.keys, pacer, conditions, may_write)
         pacer.every(traffic.interval_s, traffic.tick, after_s=traffic.interval_s)
         if self.store.load is not None:
-            Bursts(keys, self.store.load, conditions).start(pacer)
+            self._bursts = Bursts(keys, self.store.load, conditions)
+            self._bursts.start(pacer)
+
+    def rushing(self) -> AbstractContextManager[None]:
+        """See Workload."""
+        return nullcontext() if self._bursts is None else self._bursts.rushing()
 
     def write_now(self) -> None:
         """See Workload."""

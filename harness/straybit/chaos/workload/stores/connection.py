@@ -57,6 +57,8 @@ class Connection(ABC):
 
     starts_processes = False
     """Whether its operations take processor time, so that more of them make each one slower."""
+    max_batch = 1
+    """How many values `add_many` takes."""
 
     @abstractmethod
     def put(self, key: str, value: bytes) -> None:
@@ -69,6 +71,11 @@ class Connection(ABC):
     def add(self, key: str, value: bytes) -> None:
         """Store a value under a new key."""
         self.put(key, value)
+
+    def add_many(self, values: Mapping[str, bytes]) -> None:
+        """Store values under new keys, with one request. A refusal holds for all of them."""
+        ((key, value),) = values.items()
+        self.add(key, value)
 
     def read(self, keys: Collection[str]) -> Mapping[str, bytes]:
         """Return the values of those keys that exist, and perhaps of others: SCAN or GET_MANY."""
