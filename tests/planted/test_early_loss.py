@@ -58,15 +58,15 @@ def test_a_write_that_is_lost_just_before_a_fault_fails_the_trial(simulated):
             simulated.trial(Kill("gossip-1")).play()
 
 
-def test_a_storm_does_not_try_again_after_such_a_loss(simulated):
-    """The next attempt at the round would pass."""
+def test_a_storm_fails_on_a_loss_between_its_rounds(simulated):
+    """It comes just before the fault of a round."""
     nodes = replicas(simulated.clock)
 
     def plan():
         drop_write(nodes, 2)
         return [Kill("gossip-1")]
 
-    with as_workload(simulated, nodes), pytest.raises(TrialFailed, match="without any fault"):
+    with as_workload(simulated, nodes), pytest.raises(TrialFailed, match="before the fault began"):
         with simulated.trial(Storm(plan=plan, rounds=1)):
             pass
 

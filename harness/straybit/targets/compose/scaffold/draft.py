@@ -68,7 +68,7 @@ def test_overwrites_and_deletes_survive{suffix}(cluster):
 """
 _STORM_TEST = """
 def test_a_storm_does_no_harm{suffix}(cluster):
-    # This has time for a fault or two. At night, add --straybit-storm=10m --straybit-seed=random
+    # This has time for a few faults. At night, add --straybit-storm=10m --straybit-seed=random
     with cluster.trial(Storm(seconds=30, nodes={nodes})):
         pass  # after each round of faults, the cluster must recover in time, with all its data
 """
