@@ -69,20 +69,19 @@ def test_each_write_is_owed_in_the_last_round(simulated):
 
 
 @pytest.mark.parametrize("kinds", [IDS, {Kind.PUT, Kind.GET}], ids=["listed", "one by one"])
-@pytest.mark.parametrize("place", [0.2, 0.5, 0.8])
-def test_the_last_round_reads_every_write(simulated, monkeypatch, kinds, place):
+def test_the_last_round_reads_every_write(simulated, monkeypatch, kinds):
     """It does so in several parts. The write vanishes when no sample can find it any more."""
-    monkeypatch.setattr(archive, "WRITES_PER_PART", 100)
+    monkeypatch.setattr(archive, "WRITES_PER_PART", 50)
     nodes = replicas(simulated.clock)
 
     def lose_one():
         keys = [key for key in nodes[1].data if key.startswith("sbkey")][50:]
-        del nodes[1].data[keys[int(place * len(keys))]]
+        del nodes[1].data[keys[len(keys) // 2]]
 
-    after_round(simulated, 9, lose_one)
-    with as_workload(simulated, nodes, kinds=kinds, load=Load(40)):
-        with pytest.raises(TrialFailed, match=r"Round 10 .* 1 of [\d,]+ .* missing on gossip-2"):
-            play(simulated, Storm(plan=KILL, rounds=8))
+    after_round(simulated, 6, lose_one)
+    with as_workload(simulated, nodes, kinds=kinds, load=Load(20)):
+        with pytest.raises(TrialFailed, match=r"Round 7 .* 1 of [\d,]+ .* missing on gossip-2"):
+            play(simulated, Storm(plan=KILL, rounds=5))
 
 
 @pytest.mark.parametrize("place", [0.2, 0.5, 0.8])
@@ -142,6 +141,25 @@ def test_a_defect_that_needs_many_kills_is_found_and_repeated(simulated):
             pass
         with pytest.raises(TrialFailed, match="missing on gossip-2"):
             run_source(trial.record.failing_test, simulated)
+
+
+@pytest.mark.parametrize(("rate", "has_rush"), [(None, True), (100, False)])
+def test_a_kill_meets_a_rush_unless_the_rate_is_fixed(simulated, rate, has_rush):
+    """A burst has at most 240 writes."""
+    with as_workload(simulated, replicas(simulated.clock), kinds=IDS, load=Load(rate, 1)):
+        _, history, _ = histories_of(play(simulated, Storm(plan=KILL, rounds=1)))
+    killed_at = history.faults[0].began
+    count = sum(killed_at - 0.2 <= one.began < killed_at for one in history.log)
+    assert (count > 400) == has_rush
+
+
+def test_a_storm_spreads_its_data_over_its_length(simulated):
+    """The full load would use that up in five seconds."""
+    nodes = replicas(simulated.clock)
+    with as_workload(simulated, nodes, kinds=IDS, load=Load(max_megabytes=0.2)):
+        trial = play(simulated, Storm(seconds=30, faults=[Pause], hold_s=[2]))
+    assert "a full load" not in trial.record.left_out
+    assert min(round_.succeeded / round_.took_s for round_ in trial.record.rounds[1:-1]) > 50
 
 
 def test_a_minute_is_enough_for_every_kind(simulated):

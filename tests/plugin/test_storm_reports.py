@@ -58,8 +58,12 @@ def faults_of(cluster):
     return cluster._trials.made[-1].history.faults
 
 def test_passes(cluster, store):
-    with cluster.trial(Storm(rounds=2, hold_s=[1], recover_within_s=30)) as trial:
-        store.is_blind = lambda: len(trial.record.rounds) == 2  # so round 3 cannot begin
+    def doubt_round_3():
+        if len(trial.record.rounds) == 2 and faults_of(cluster):
+            cluster._trials.made[-1].doubt("the test says so")
+
+    with cluster.trial(STORM) as trial:
+        store.is_blind = doubt_round_3
 
 def test_harm(cluster, store):
     with cluster.trial(STORM) as trial:
@@ -135,17 +139,16 @@ def test_the_coverage_is_told_once(output, project):
         assert summary.splitlines()[1].strip() in (project / "out" / name).read_text()
 
 
-def test_a_round_that_could_not_begin_leaves_a_pass(tests, output):
+def test_a_round_without_a_verdict_leaves_a_pass(tests, output):
     """It is counted and named."""
     assert tests["test_passes"].status == "passed"
-    assert "no data was checked in 1 round\n" in summary_of("test_passes", output)
+    assert "4 of 5 rounds passed, 1 had no verdict" in summary_of("test_passes", output)
     assert "round 3 proves nothing: " in summary_of("test_passes", output)
 
 
 def test_a_write_counts_once(output, project):
     """Later rounds read some of them again."""
     histories = list(read_histories(project / "out/histories.ndjson"))[:5]
-    del histories[2]  # nothing was read back
     operations = [operation for history in histories for operation in history.log]
     keys = {op.key for op in operations if type(op.request).__name__ == "Put"}
     written = sum("hot" not in key for key in keys)
@@ -170,8 +173,9 @@ def test_the_failing_round_is_open(tests, project, name, number):
     for part in ('"lane writes', '"violation bad"', "Log lines"):
         assert part in story
     round_ = tests[name].storms[0].rounds[number - 1]
-    timed = [*round_.log, *round_.data.lanes[0].runs]
-    assert all(-0.5 <= item.at_s <= round_.took_s + 0.01 for item in timed)
+    earlier_s = tests[name].storms[0].rounds[number - 2].took_s  # it owes the last writes of that
+    assert all(-earlier_s < run.at_s <= round_.took_s for run in round_.data.lanes[0].runs)
+    assert all(-0.5 <= line.at_s <= round_.took_s + 0.01 for line in round_.log)
 
 
 def test_the_printed_test_is_whole_everywhere(tests, output, project):

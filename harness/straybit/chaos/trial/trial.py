@@ -27,6 +27,7 @@ from straybit.chaos.errors import (
     traceback_from,
 )
 from straybit.chaos.history.rot import RotReceipt
+from straybit.chaos.steady import PROBES
 from straybit.chaos.trial.budgets import to_seconds
 from straybit.chaos.trial.data_expectations import (
     await_available,
@@ -192,7 +193,11 @@ class Trial(Phases):
         return self.record
 
     def play_round(
-        self, *, watch_s: float, steady_rounds: int, may_end: Callable[[], bool]
+        self,
+        *,
+        watch_s: float,
+        steady_rounds: int = PROBES,
+        may_end: Callable[[], bool] = lambda: False,
     ) -> None:
         """Run the whole trial for a storm, which judges the history by itself.
 

@@ -56,6 +56,15 @@ def test_a_write_without_an_answer_is_not_refused_and_not_repeated(server, conne
     assert server.info("commandstats")["cmdstat_set"]["calls"] <= 2
 
 
+def test_a_batch_is_one_command(server, connect):
+    """Each of its keys can be read."""
+    driver = connect(server.port)
+    values = {f"key{number}": b"%d" % number for number in range(driver.max_batch)}
+    driver.add_many(values)
+    assert driver.read(values) == values
+    assert server.info("commandstats")["cmdstat_hset"]["calls"] == 1
+
+
 def test_a_write_that_no_replica_confirms_is_in_doubt(server, connect):
     """The primary has stored it."""
     driver = connect(server.port, timeout_s=0.5, wait_for_replicas=1)

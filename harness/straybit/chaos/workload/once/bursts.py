@@ -30,7 +30,7 @@ BUSY_SHARE = 0.6
 MAX_RATE = 1200.0
 """The most writes a second, for all stores together, unless a rate is fixed."""
 RUSH_S = 0.2
-"""How long a rush lasts before its kill is sent."""
+"""How long before a kill the rush begins. A client that rests joins with its next burst."""
 MAX_RUSH_BYTES = 1_000_000
 HEAD_START_S = 10.0
 """A storm spreads the data that a run may write over its length, and may be this far ahead."""
@@ -83,9 +83,7 @@ class Bursts:
         number = math.floor((clock.now() - self._began) / INTERVAL_S + 1e-6)
         began = self._began + number * INTERVAL_S
         while self._may_write(node):
-            is_rush = self._load.written_bytes < self._rushes_until_bytes and not self._is_ahead(
-                MAX_RUSH_BYTES
-            )
+            is_rush = self._is_rushing()
             is_due = clock.now() < began + self._busy_s and not self._is_ahead(0)
             if not (is_rush or (is_due and self._take(number))):
                 break
@@ -93,6 +91,10 @@ class Bursts:
             with self._lock:
                 self._load.written_bytes += size
         return began + INTERVAL_S - clock.now()
+
+    def _is_rushing(self) -> bool:
+        has_bytes_left = self._load.written_bytes < self._rushes_until_bytes
+        return has_bytes_left and not self._is_ahead(MAX_RUSH_BYTES)
 
     def _is_ahead(self, margin_bytes: int) -> bool:
         """Return whether a storm has written more than its share of the data so far."""
