@@ -35,8 +35,8 @@ DETECTED = "passed DETECTED"
 WRONG = "failed (SILENT|SPREAD) .*(wrong data|damaged bytes|changed on)"
 LOST = "failed (SILENT|NOTICED) .*(missing on|lost an acknowledged write|came back after a delete)"
 UNREADABLE = "failed DEGRADED .*SlowDownRead"
-LEFT_OUT = f"{DETECTED}|failed DEGRADED .*galera"
-"""A node of Galera that cannot apply a write leaves the cluster, or hangs."""
+MAY_HANG = f"{DETECTED}|failed DEGRADED .*is unhealthy"
+"""MariaDB may hang on a write to a damaged page, and a node of Galera leaves the cluster."""
 NOT_FOUND = "failed NOTICED .*as if it were not there"
 
 VERDICTS = {
@@ -55,8 +55,8 @@ VERDICTS = {
     "sentinel": {KILL: f"{INTACT}|{LOST}", CUT: LOST, MIXED: LOST, ROT: WRONG, WRITE: WRONG},
     "valkey-cluster": {KILL: f"{INTACT}|{LOST}", CUT: LOST, MIXED: LOST, ROT: WRONG, WRITE: WRONG},
     "postgres": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: LOST},
-    "mariadb": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: LOST},
-    "galera": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: LEFT_OUT, WRITE: INTACT},
+    "mariadb": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: MAY_HANG, WRITE: LOST},
+    "galera": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: MAY_HANG, WRITE: INTACT},
     "mongodb": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: INTACT},
     "consul": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: WRONG, WRITE: WRONG},
     "seaweedfs": {

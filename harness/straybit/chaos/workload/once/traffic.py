@@ -18,9 +18,9 @@ SLOW_WRITE_FACTOR = 4
 """A write hangs if it takes this long, and this many times as long as the quickest before it."""
 MAX_WRITES_IN_FLIGHT = 12
 """The limit for each node."""
-CHEAP_SLOW_WRITE_S = 0.3
-CHEAP_WRITES_IN_FLIGHT = 36
-"""The same two for a store that takes a load."""
+CHEAP_SLOW_WRITE_S = 0.5
+CHEAP_WRITES_IN_FLIGHT = 20
+"""The same two for a store that takes a load. Each write that hangs holds a connection."""
 RECENT_KEYS = 2
 """How many of the latest keys a read asks for, if each takes a request."""
 RECENT_UNDER_LOAD = 10
