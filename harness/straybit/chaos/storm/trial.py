@@ -19,7 +19,6 @@ from straybit.chaos.faults.plan import Step
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.site import Site
 from straybit.chaos.storm.coverage import describe_majority, unproven_rounds, untimed_rounds
-from straybit.chaos.storm.kinds import FaultKind
 from straybit.chaos.storm.plans import DrawnPlans, RoundPlan, repeat_plan
 from straybit.chaos.storm.rounds import Rounds
 from straybit.chaos.storm.source import QUICK_REPETITIONS, REPETITIONS, write_test
@@ -122,20 +121,18 @@ class StormTrial:
 
     def _play_faults(self) -> None:
         record = self.record
-        unplayed: set[FaultKind] = set()
         if self._drawn is None:
-            plans = repeat_plan(self._storm.plan or ())
+            plans, min_rounds = repeat_plan(self._storm.plan or ()), 1
         else:
             plans = self._drawn.draw(record.seed, counts_rounds=self._storm.rounds is not None)
-            unplayed.update(self._drawn.named)
-        # --straybit-storm must not shorten a storm.
-        min_rounds = 0 if self._storm.seconds else self._storm.rounds or 0
+            min_rounds = len(self._drawn.named)
+        if not self._storm.seconds:  # --straybit-storm must not shorten it
+            min_rounds = max(min_rounds, self._storm.rounds or 0)
 
         for count, plan in enumerate(itertools.islice(plans, record.max_rounds), 1):
             self._play(plan)
-            unplayed.difference_update(plan.kinds)
             is_late = record.seconds is not None and self._rounds.elapsed_s() >= record.seconds
-            if is_late and count >= min_rounds and not unplayed:
+            if is_late and count >= min_rounds:
                 return
 
     def _read_all_data(self) -> None:
