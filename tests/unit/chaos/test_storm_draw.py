@@ -1,12 +1,14 @@
 """The plans that storms draw, and their arguments."""
 
 import itertools
+from types import SimpleNamespace
 
 import pytest
 
-from straybit import BitFlip, Kill, Pause, Storm
-from straybit.chaos.storm.draw import draw_rounds
+from straybit import BitFlip, Kill, PacketLoss, Pause, Storm
+from straybit.chaos.storm.draw import DrawnStep, draw_rounds
 from straybit.chaos.storm.kinds import KINDS
+from straybit.chaos.storm.plans import DrawnPlans
 from straybit.chaos.storm.value import HOLD_S
 from straybit_faults.flip import FlipIdError
 
@@ -45,6 +47,16 @@ def test_quick_kills_come_first_and_take_turns():
     assert victims == {(0,), (1,), (2,), (0, 1, 2)}
 
 
+def test_packets_are_lost_between_the_nodes_of_a_group():
+    """The group's name would mean its links to others, and it may have none."""
+    plans = object.__new__(DrawnPlans)
+    plans.nodes = nodes = ["a", "b", "c"]
+    plans._site = SimpleNamespace(groups={"db": nodes})
+    drawn = [DrawnStep(KINDS[kind], (0, 1, 2), 1, 1, seed=0) for kind in (Kill, PacketLoss)]
+    kill, loss = (step.fault for step in plans._aim(drawn, nodes))
+    assert (kill, list(loss.names)) == (Kill("db"), nodes)
+
+
 @pytest.mark.parametrize("node_count", [1, 2, 3, 6])
 def test_overlapping_faults_can_be_applied_and_undone(node_count):
     """They hit different nodes, and stopped nodes start together."""
@@ -68,7 +80,7 @@ def test_overlapping_faults_can_be_applied_and_undone(node_count):
         ({"rounds": 1.5}, "whole number"),
         ({"faults": Kill}, "square brackets"),
         ({"faults": []}, "is empty"),
-        ({"faults": ["kill"]}, "Kill, Pause"),
+        ({"faults": ["kill"]}, "Kill, PacketLoss, Pause"),
         ({"also": [BitFlip]}, "all its arguments"),
         ({"hold_s": [-1]}, "must list seconds"),
         ({"plan": [Kill("a")], "nodes": "a"}, "draws nothing"),

@@ -50,6 +50,8 @@ class FaultKind:
     """Whether its nodes exit, and are started again."""
     provokes_failover: bool = False
     """Whether its first round has the longest time, in which the others can replace the leader."""
+    takes_group: bool = True
+    """Whether the name of a group means all its nodes, and not only its links to other services."""
     is_solo: bool = False
     """Whether it needs a round of its own: a store may rightly lose data if another fault joins."""
 
@@ -76,7 +78,7 @@ KINDS: dict[type, FaultKind] = {
     Isolate: FaultKind("Isolate", _on_each(Isolate), _ONE, provokes_failover=True),
     Split: FaultKind("Split", _split, (Aim.MINORITY, *_SOME)),
     OneWayCut: FaultKind("OneWayCut", _cut_one_way, _SOME),
-    PacketLoss: FaultKind("PacketLoss", _lose_packets),
+    PacketLoss: FaultKind("PacketLoss", _lose_packets, takes_group=False),
     Restart: FaultKind("Restart", _on_each(Restart), stops=True),
     PowerLoss: FaultKind("PowerLoss", _on_each(PowerLoss), (Aim.EVERYBODY, *_SOME), stops=True),
     FullDisk: FaultKind("FullDisk", _on_each(FullDisk), _ONE, is_solo=True),

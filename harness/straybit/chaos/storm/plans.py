@@ -173,7 +173,7 @@ class DrawnPlans:
         for step in drawn:
             victims = [order[position] for position in step.victims]
             others = [node for node in order if node not in victims]
-            if len(victims) > 1 and not others:
+            if len(victims) > 1 and not others and step.kind.takes_group:
                 victims = self._as_group(self.nodes)
             values = step.kind.make(victims, others, random.Random(step.seed))
             for number, value in enumerate(values):
