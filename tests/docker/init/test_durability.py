@@ -56,12 +56,9 @@ def test_postgres_loses_commits_that_it_did_not_wait_for(project):
     assert_verdicts(verdicts, {"test_it": LOST}, output)
 
 
-def test_a_failover_of_redis_loses_nothing_if_writes_wait_for_the_replicas(project):
-    """One replica is not enough: if the Sentinels have not met it yet, it follows the old primary.
-
-    The drafted suite has the twin that waits for none.
-    """
-    edit = "wait_for_replicas: 0", "wait_for_replicas: 2"
+def test_a_failover_of_redis_loses_nothing_if_writes_wait_for_a_replica(project):
+    """The drafted suite has the twin without that."""
+    edit = "wait_for_replicas: 0", "wait_for_replicas: 1"
     test = FAILOVER.format(group="redis")
     output, verdicts = verdict_of(project, prepare(project, "sentinel"), test, edit)
     assert_verdicts(verdicts, {"test_it": INTACT}, output)

@@ -80,7 +80,7 @@ def test_overlapping_faults_can_be_applied_and_undone(node_count):
         ({"rounds": 1.5}, "whole number"),
         ({"faults": Kill}, "square brackets"),
         ({"faults": []}, "is empty"),
-        ({"faults": ["kill"]}, "Kill, PacketLoss, Pause"),
+        ({"faults": ["kill"]}, "Kill, Pause"),
         ({"also": [BitFlip]}, "all its arguments"),
         ({"hold_s": [-1]}, "must list seconds"),
         ({"plan": [Kill("a")], "nodes": "a"}, "draws nothing"),

@@ -9,6 +9,10 @@ x-sentinel: &sentinel
   entrypoint: sh /start.sh
   configs: [{source: start, target: /start.sh}]
   depends_on: [redis-1, redis-2, redis-3]
+  healthcheck: # a replica that they have not met yet would miss the failover
+    test: redis-cli -p 26379 info sentinel | grep slaves=2,sentinels=3
+    interval: 1s
+    start_period: 1m
 
 services:
   redis-1: *node
