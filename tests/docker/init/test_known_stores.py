@@ -83,7 +83,11 @@ AFTER_POWER_LOSS = {
     **dict.fromkeys(["redis", "sentinel", "valkey-cluster", "minio"], f"{INTACT}|{LOST}"),
     **dict.fromkeys(["garage", "seaweedfs"], "failed [A-Z]+"),
 }
-EXITS_ON_A_FULL_DISK = ("etcd", "mongodb")
+AFTER_A_FULL_DISK = {
+    **dict.fromkeys(["etcd", "mongodb"], "failed CRASH"),
+    # A node that cannot apply a write leaves the cluster, until someone restarts it.
+    "galera": f"{INTACT}|failed DEGRADED .*is unhealthy",
+}
 STARTED_BY_THE_USER = ("redis", "etcd", "garage")
 """These run already when `init` comes. straybit starts the others."""
 
@@ -145,5 +149,4 @@ def test_full_disks_lose_nothing(project, store):
     output, verdicts = run_suite(project, REPORTS / store / "full-disk")
     keep_version(project, store)
 
-    expected = "failed CRASH" if store in EXITS_ON_A_FULL_DISK else INTACT
-    assert_verdicts(verdicts, {FULL_DISK: expected}, output)
+    assert_verdicts(verdicts, {FULL_DISK: AFTER_A_FULL_DISK.get(store, INTACT)}, output)
