@@ -136,6 +136,8 @@ def test_the_drafted_suite_tells_the_truth(project, store):
     (storm_test,) = (test for test in load_result(report).tests if test.id.endswith(STORM))
     assert find_unknown_harm(store, storm_test) == [], output
     del verdicts[STORM]
+    if store in ("etcd", "consul", "mongodb"):  # without harm, a promise must have a verdict
+        assert re.search(r"linearizability: (held in [\d,]+ reads|broken for)", output), output
     assert_verdicts(verdicts, VERDICTS[store] | {POWER: AFTER_POWER_LOSS[store]}, output)
 
 

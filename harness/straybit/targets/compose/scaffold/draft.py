@@ -14,7 +14,7 @@ from straybit.targets.compose.network.survey import LinkSurvey
 from straybit.targets.compose.network.traffic import TEST, link_name
 from straybit.targets.compose.node_names import NodeNames
 from straybit.targets.compose.scaffold.description import DescriptionDraft
-from straybit.targets.compose.scaffold.knowledge import RECOVERY_BUDGET_S, DataFiles
+from straybit.targets.compose.scaffold.knowledge import PARTITION_S, RECOVERY_BUDGET_S, DataFiles
 from straybit.targets.compose.scaffold.seen import ROUTINE_S, SeenApplication, SeenCluster
 from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.wire import FieldClass
@@ -238,7 +238,8 @@ class SuiteDraft:
         else:
             group = self._description.group_of(cluster.services) if has_peers else None
             fault = f'Isolate(node, within="{group}")' if group else "Isolate(node)"
-            outage = {"node": node, "fault": fault, "seconds": "15"}
+            seconds = cluster.store.partition_s if cluster.store else PARTITION_S
+            outage = {"node": node, "fault": fault, "seconds": str(seconds)}
             self._add(_PARTITION_TEST, cluster, **outage)
         # Prefer the partition: clients still reach the node, and a balancer repeats no request.
         self._add_mixed(cluster, outage)

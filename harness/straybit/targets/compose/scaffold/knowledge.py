@@ -20,6 +20,7 @@ import msgspec
 from straybit.targets.compose.description.hints import S3Hint
 
 RECOVERY_BUDGET_S = 30
+PARTITION_S = 15
 
 _TEMPLATES = jinja2.Environment(undefined=jinja2.StrictUndefined)
 _TEMPLATES.filters["quote"] = shlex.quote
@@ -70,7 +71,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     and `write_check` the one that logs a changed write.
     Set `is_linearizable` only if the store documents that for its driver's defaults.
     Set `replicates_one_log` only if all replicas of some data apply the same writes in one order.
-    Raise `recovery_budget_s` if the default timers of the store need more.
+    Raise `recovery_budget_s` and `partition_s` if the default timers of the store need more.
     """
 
     name: str
@@ -91,6 +92,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     is_linearizable: bool = False
     replicates_one_log: bool = False
     recovery_budget_s: int = RECOVERY_BUDGET_S
+    partition_s: int = PARTITION_S
 
 
 class RoleMatch(msgspec.Struct, frozen=True):
