@@ -84,6 +84,8 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
 
     def _as_refusal(self, error: Exception) -> RefusedError | None:
         text = str(error)
+        if isinstance(error, redis.ConnectionError):  # such as LOADING, which stays in its buffer
+            self._disconnect()
         if isinstance(error, redis.AuthenticationError | NoPermissionError):
             return LoginError(text)
         if not isinstance(error, redis.ResponseError | redis.BusyLoadingError):
@@ -161,7 +163,7 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
             _ask(connection, "READONLY")
             try:
                 values = _ask(connection, "HMGET", self._hash_of(tag), *keys)
-            except (redis.ResponseError, redis.BusyLoadingError):
+            except redis.ResponseError:
                 _ask(connection, "READWRITE")
                 raise
             _ask(connection, "READWRITE")

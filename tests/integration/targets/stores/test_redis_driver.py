@@ -1,6 +1,7 @@
 """When a driver says "refused", and when it must not. The server is a real Valkey."""
 
 import socket
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
@@ -54,6 +55,30 @@ def test_a_write_without_an_answer_is_not_refused_and_not_repeated(server, conne
     assert driver.get("key") == b"first"
     server.client_unpause()
     assert server.info("commandstats")["cmdstat_set"]["calls"] <= 2
+
+
+def test_a_refusal_while_loading_does_not_answer_the_next_write(connect):
+    """The library keeps that reply in its buffer, so a write that is stored would seem refused."""
+    slow_load = {"enable-debug-command": "yes", "key-load-delay": "1000", "rdbcompression": "no"}
+    slow_load["loading-process-events-interval-bytes"] = "1024"
+    with (
+        ValkeyServer(port=free_port(), config=slow_load) as server,
+        redis.Redis(port=server.port) as admin,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        admin.mset({f"key{number}": "x" * 1024 for number in range(500)})
+        driver = connect(server.port)
+        reload = pool.submit(admin.execute_command, "DEBUG", "RELOAD")
+        with pytest.raises(RefusedError, match="loading"):
+            put_until(reload.done, driver)
+        reload.result()
+        driver.put("key", b"after")
+        assert driver.get("key") == b"after"
+
+
+def put_until(is_done, driver):
+    while not is_done():
+        driver.put("key", b"before")
 
 
 def test_a_batch_is_one_command(server, connect):
