@@ -164,9 +164,8 @@ class WriteOnce(Workload):
                 for node, event in tuple(self.keys.acknowledged_by.items())
                 if event > seen_until
             }
-            seen_until = max(
-                [seen_until, *acknowledged.values(), *(one.completed for one in ended)]
-            )
+            events = [*acknowledged.values(), *(one.completed for one in ended)]
+            seen_until = max(events, default=seen_until)
             return [*(Attempt(one.node, one.error) for one in failed), *map(Attempt, acknowledged)]
 
         required = required_writers(self.keys.steady_so_far(), fault_at) if is_whole else ()
@@ -206,11 +205,9 @@ class WriteOnce(Workload):
 
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
         """See Workload. Each pass reads all acknowledged writes through every node."""
-        may_fence = self.store.replicates_one_log and audit.has_recovered and not audit.down
-        earlier = self._suspects
-        is_fenced = bool(may_fence and earlier) and has_caught_up(
-            self.store, self.keys.path, self.clock
-        )
+        store, earlier = self.store, self._suspects
+        may_fence = store.replicates_one_log and audit.has_recovered and not audit.down
+        is_fenced = bool(may_fence and earlier) and has_caught_up(store, store.path, self.clock)
 
         readers = self.keys.path.readers
         self.layout.left_down = tuple(node for node in readers if node in audit.down)
