@@ -139,7 +139,9 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
         try:
             with self._request() as client:
                 database = client[self.settings.database]
-                database.command("create", self.run.name, storageEngine=_UNCOMPRESSED)
+                # By default, this would wait for a majority, even if the collection exists.
+                options = {"storageEngine": _UNCOMPRESSED, "writeConcern": {"w": 1}}
+                database.command({"create": self.run.name, **options})
         except _ExistsError:
             pass
         self._has_collection = True
