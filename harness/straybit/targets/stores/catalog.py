@@ -12,11 +12,14 @@ from straybit.targets.stores.driver import Driver
 _MODULES = {
     "consul": "consul",
     "etcd": "etcd",
+    "kafka": "kafka",
     "mariadb": "mysql",
     "mongodb": "mongodb",
     "mysql": "mysql",
+    "nats": "nats",
     "postgres": "postgres",
     "postgresql": "postgres",
+    "rabbitmq": "rabbitmq",
     "redis": "redis",
     "valkey": "redis",
 }

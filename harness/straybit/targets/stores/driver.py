@@ -29,7 +29,7 @@ T = TypeVar("T")
 KINDS = frozenset(
     {Kind.ADD, Kind.SCAN, Kind.PUT, Kind.GET, Kind.DELETE, Kind.IF_MATCH, Kind.IF_NONE_MATCH}
 )
-"""What every driver can send, apart from the question for the leader."""
+"""What every driver of keys can send, apart from the question for the leader."""
 KEYS_PER_REQUEST = 1000
 BATCH = 16
 """The `max_batch` of a driver that has batches."""
@@ -41,6 +41,10 @@ ABSENT_KEY = "absent"
 
 class LoginError(RefusedError):
     """The server rejects the login, or does not let it do this."""
+
+
+class UnsupportedServerError(RefusedError):
+    """The server needs something that the driver lacks. The message names it."""
 
 
 class FollowerError(RefusedError):
@@ -62,6 +66,7 @@ class Driver(Connection, Generic[S, C]):
     """
 
     settings_type: ClassVar[type[StoreSettings]]
+    kinds: ClassVar[frozenset[Kind]] = KINDS
     max_idle_s = math.inf
     """How long a login lasts without a request."""
 

@@ -12,6 +12,7 @@ from functools import cached_property
 from tempfile import NamedTemporaryFile
 from typing import Generic, TypeVar
 
+from straybit.chaos.workload.stores.broker import Topics
 from straybit.targets.stores.settings import StoreSettings
 
 S = TypeVar("S", bound=StoreSettings)
@@ -26,6 +27,9 @@ class StoreRun(Generic[S]):
     nodes: list[StoreNode[S]] = field(default_factory=list)
     partitions: set[int] = field(default_factory=set)
     """The parts of a sharded store that have got writes."""
+
+    def __post_init__(self) -> None:
+        self.topics = Topics(self.name)
 
 
 @dataclass(eq=False)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, ClassVar, Literal
+from typing import Annotated, ClassVar, Literal, Self
 
 import msgspec
 
@@ -49,6 +49,10 @@ class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}(nodes={self.nodes})"  # a traceback must show no password
+
+    def for_nodes(self, count: int) -> Self:
+        """Return the settings with those defaults filled in that depend on the number of nodes."""
+        return self
 
     def port_of(self, service: str) -> int:
         """Return the port on which a service listens."""

@@ -27,6 +27,9 @@ class Kind(StrEnum):
     IF_MATCH = "If-Match"
     IF_NONE_MATCH = "If-None-Match"
     LEADER = "leader"
+    SEND = "send"
+    RECEIVE = "receive"
+    READ_LOG = "read of the log"
 
 
 class RefusedError(OSError):
