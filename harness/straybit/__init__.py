@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from straybit.chaos.storm.trial import StormTrial
     from straybit.chaos.storm.value import Storm
     from straybit.chaos.trial.trial import Trial
+    from straybit.chaos.workload.stores.broker_client import BrokerClient
     from straybit.chaos.workload.stores.client import Client
     from straybit.chaos.workload.stores.connection import RefusedError
     from straybit.outcome import DANGEROUS, Outcome
@@ -44,6 +45,7 @@ __all__ = [
     "DANGEROUS",
     "BitFlip",
     "BitRot",
+    "BrokerClient",
     "Client",
     "Cluster",
     "CommandError",

@@ -4,6 +4,7 @@ MODULE_OF = {
     "DANGEROUS": "straybit.outcome",
     "BitFlip": "straybit.chaos.faults.flips",
     "BitRot": "straybit.chaos.faults.bit_rot",
+    "BrokerClient": "straybit.chaos.workload.stores.broker_client",
     "Client": "straybit.chaos.workload.stores.client",
     "Cluster": "straybit.chaos.cluster",
     "Compose": "straybit.targets.compose.target",

@@ -442,6 +442,7 @@ def restore_volumes(cluster: Cluster) -> None:
         cluster._workloads.end()
         cluster._trials.requests = ClientTap(cluster._site.clock.now)
         cluster._trials.late_harm.forget()
+        cluster._site.retire_topics()
     disks.restore()
 
 
@@ -478,3 +479,4 @@ def with_workload(
         finally:
             workloads.stores = tuple
             workloads.end()
+            cluster._site.retire_topics()

@@ -10,7 +10,7 @@ import msgspec
 
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.rot import RotHistory, RotRead
-from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit_faults.disk.private.protocol import CutResult, DiskUsage
 from straybit_faults.disk.protocol import FileStatus
 
@@ -57,7 +57,7 @@ class FileDamage(ABC):
         """See Fault."""
 
     @abstractmethod
-    def inflict(self, written: Sequence[UniqueKeys]) -> None:
+    def inflict(self, written: Sequence[UniqueValues]) -> None:
         """Change the file. `written` is what the workload has stored."""
 
     @abstractmethod

@@ -77,6 +77,8 @@ class Site:
     """Returns the stores of the target."""
     admit: Callable[[Store], None] = lambda _: None
     """Raises TargetError if the workload cannot use a store of the user's."""
+    retire_topics: Callable[[], None] = lambda: None
+    """Lets the next test have new topics in all brokers."""
     keep_data: Callable[[], None] = lambda: None
     """Leaves what the drivers have written in the stores at the end, as evidence of a failure."""
 

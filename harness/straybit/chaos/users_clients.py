@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.site import Site
-from straybit.chaos.workload.discovery import find_stores
+from straybit.chaos.workload.discovery import find_stores, survey_broker
 from straybit.chaos.workload.once.survey import Survey
+from straybit.chaos.workload.stores.broker_client import UsersBroker, is_broker_client
 from straybit.chaos.workload.stores.client import Client, ClientConnection, kinds_of, load_of
 from straybit.chaos.workload.stores.connection import Connection, Kind
 from straybit.chaos.workload.stores.store import Store
@@ -23,7 +25,9 @@ class UsersStores:
     def __init__(self, clients: Mapping[str, Client], site: Site) -> None:
         if not isinstance(clients, Mapping) or not clients:
             raise TargetError(f"{FIXTURE} must give a dictionary of clients by node")
-        self._clients = clients
+        self._of_brokers = {node: one for node, one in clients.items() if is_broker_client(one)}
+        self._clients = {node: one for node, one in clients.items() if node not in self._of_brokers}
+        self._cleanup = ExitStack()
         self._site = site
         self._replacements: dict[Store, Store] = {}
         self._added: list[Store] = []
@@ -47,8 +51,19 @@ class UsersStores:
                 load=load_of(unused.values()),
             )
             self._added = find_stores(together, site.groups, site.clock, rename=_name_of_part)
+        if self._of_brokers:
+            self._add_broker()
         for store in self._own():
             site.admit(store)
+
+    def _add_broker(self) -> None:
+        clock = self._site.clock
+        broker = UsersBroker(
+            f"the broker of {FIXTURE}", self._of_brokers, has_threads=clock is LIVE
+        )
+        self._cleanup.callback(broker.close)
+        survey_broker(broker.store, clock)
+        self._added.append(broker.store)
 
     def all(self) -> list[Store]:
         """Return the stores of the target, in part with other clients, and the added ones."""
@@ -57,6 +72,7 @@ class UsersStores:
 
     def close(self) -> None:
         """End the threads that call the clients."""
+        self._cleanup.close()
         for store in self._own():
             store.close()
 
@@ -72,7 +88,7 @@ class UsersStores:
         writers_and_readers = [node for node, kinds in store.nodes.items() if {*kinds} - _NO_DATA]
         return [
             node
-            for node in ([] if store.stores_objects else writers_and_readers)
+            for node in ([] if store.stores_objects or store.is_broker else writers_and_readers)
             if getattr(self._clients.get(node), "replaces_commands", False)
         ]
 

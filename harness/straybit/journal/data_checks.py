@@ -17,6 +17,15 @@ class WriteFate(StrEnum):
     """It was acknowledged, and then missing or changed."""
 
 
+class LaneKind(StrEnum):
+    """What a lane shows."""
+
+    WRITES = "writes"
+    SENDS = "sends"
+    DELIVERIES = "deliveries"
+    """Those to all consumers of a broker, which the lane has as its node."""
+
+
 class PromiseVerdict(StrEnum):
     """What a trial says about a promise that only some stores make."""
 
@@ -41,6 +50,7 @@ class WriteLane(msgspec.Struct, frozen=True, kw_only=True):
     failed: int
     lost: int
     runs: tuple[WriteRun, ...]
+    kind: LaneKind = LaneKind.WRITES
 
 
 class PromiseCheck(msgspec.Struct, frozen=True, kw_only=True):
@@ -113,6 +123,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `repeated` is the number of those that an earlier check of the run has counted, too.
     `was_outage` means that every write during the faults has failed.
     `own_data` says how much was checked of the data that straybit has not written.
+    `promises` are those about messages.
     """
 
     summary: str
@@ -122,6 +133,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     was_outage: bool = False
     hot_keys: HotKeyCheck | None = None
     own_data: str = ""
+    promises: tuple[PromiseCheck, ...] = ()
 
     @property
     def was_read(self) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 import msgspec
 
-from straybit.chaos.checkers.ledger import fault_began_at, store_logs
+from straybit.chaos.checkers.ledger import fault_began_at, write_logs
 from straybit.chaos.checkers.load import net_time_s
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.history.operations import Operation
@@ -65,7 +65,7 @@ def check_availability(history: TrialHistory, store: StoreLog, *, until: float) 
 
 def time_to_available(history: TrialHistory, *, until: float) -> float | None:
     """Return the seconds that the slowest store took, or None if any took no writes."""
-    stores = [store for store in store_logs(history) if spared_nodes(history, store)]
+    stores = [store for store in write_logs(history) if spared_nodes(history, store)]
     times = [check_availability(history, store, until=until).after_s for store in stores]
     return None if None in times else max(filter(None, times), default=None)
 
@@ -85,7 +85,7 @@ def count_failed_writes(history: TrialHistory) -> int:
     """Return how many writes failed since the first fault, on nodes that refused none before."""
     fault_at = fault_began_at(history)
     count = 0
-    for store in store_logs(history):
+    for store in write_logs(history):
         failed = [write for write in store.writes if not write.is_ok]
         refusing = {write.node for write in failed if write.ended < fault_at}
         count += sum(write.node not in refusing for write in failed)

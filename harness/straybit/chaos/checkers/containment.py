@@ -25,7 +25,7 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
 
 def can_see_spread(findings: TrialFindings) -> bool:
     """Return whether nodes were compared: by their state, the workload's data, or their disks."""
-    has_read_nodes = any(len(ledger.read_through) > 1 for ledger in findings.ledgers)
+    has_read_nodes = any(data.count_copies() > 1 for data in findings.data)
     has_only_rot = 0 < len(findings.rots) == len(findings.history.faults)
     return bool(findings.history.compared) or has_read_nodes or has_only_rot
 

@@ -69,15 +69,20 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
         return bool(self.lost or self.changed or self.split)
 
 
+def write_logs(history: TrialHistory) -> list[StoreLog]:
+    """Return the writes to each store and broker. A batch of messages is one write."""
+    return [*store_logs(history), *(StoreLog(layout, history.log) for layout in history.topics)]
+
+
 def store_logs(history: TrialHistory) -> list[StoreLog]:
     """Return the workload's operations on each store."""
     if history.ended is None:
         return [StoreLog(layout, history.log) for layout in history.stores]
-    return _finished_logs(_Finished(history.ended, history.log, history.stores))
+    return _finished_logs(FinishedLog(history.ended, history.log, history.stores))
 
 
 @dataclass(frozen=True, eq=False)
-class _Finished:
+class FinishedLog:
     """The parts of a history that nothing changes any more. Only the same objects are equal."""
 
     ended: float
@@ -85,7 +90,7 @@ class _Finished:
     stores: list[StoreLayout]
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Finished) and self._identity() == other._identity()
+        return isinstance(other, FinishedLog) and self._identity() == other._identity()
 
     def __hash__(self) -> int:
         return hash(self._identity())
@@ -95,7 +100,7 @@ class _Finished:
 
 
 @lru_cache(maxsize=1)  # the outcome, each promise and the report all ask for the latest history
-def _finished_logs(history: _Finished) -> list[StoreLog]:
+def _finished_logs(history: FinishedLog) -> list[StoreLog]:
     return [StoreLog(layout, history.log) for layout in history.stores]
 
 
@@ -199,7 +204,7 @@ def describe_problems(
     changed = [write for write in ledger.changed if write.is_ok]
     lines = []
     if failed := [write for write in ledger.changed if not write.is_ok]:
-        origin = _describe_origin(failed, fault_at)
+        origin = describe_origin(failed, fault_at)
         lines.append(f"a failed write is stored with another value on {changed_on}: {origin}")
     for writes, fate in (
         (ledger.lost, f"missing on {lost_on}"),
@@ -210,14 +215,14 @@ def describe_problems(
             verb = "is" if len(writes) == 1 else "are"
             lines.append(
                 f"{len(writes)} of {ledger.acknowledged} acknowledged writes {verb} {fate}: "
-                f"{_describe_origin(writes, fault_at)}"
+                f"{describe_origin(writes, fault_at)}"
             )
     if ledger.split:
         count = len(ledger.split)
         lines.append(
             f"the replicas differ: {count} unanswered {'write is' if count == 1 else 'writes are'} "
             f"missing on {', '.join(ledger.split_on)}, but stored on others: "
-            f"{_describe_origin(ledger.split, fault_at)}"
+            f"{describe_origin(ledger.split, fault_at)}"
         )
     if ledger.has_lost_oldest:
         lines.append(
@@ -233,7 +238,8 @@ def shards_of(store: StoreLayout) -> list[str]:
     return [node for node in store.readers if node not in checked]
 
 
-def _describe_origin(writes: Iterable[Operation], fault_at: float) -> str:
+def describe_origin(writes: Iterable[Operation], fault_at: float) -> str:
+    """Say through which nodes some writes went, and when."""
     in_order = sorted(writes, key=lambda write: write.ended)
     nodes = ", ".join(sorted({write.node for write in in_order}))
     first = _describe_moment(in_order[0].ended - fault_at)

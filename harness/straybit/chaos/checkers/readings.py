@@ -14,7 +14,15 @@ from operator import attrgetter
 
 import msgspec
 
-from straybit.chaos.history.operations import List, Operation, Origin, Put, StoreLayout, TrialStage
+from straybit.chaos.history.operations import (
+    List,
+    Operation,
+    Origin,
+    Put,
+    Send,
+    StoreLayout,
+    TrialStage,
+)
 
 MAX_EXAMPLES = 10
 USUAL_LAG_S = 2.0
@@ -51,7 +59,7 @@ class StoreLog:
         for operation in sorted(filter(self._is_own, log), key=attrgetter("completed")):
             if operation.reading:
                 self._reads[operation.node].setdefault(operation.reading, []).append(operation)
-            elif isinstance(operation.request, Put) and operation.key:
+            elif isinstance(operation.request, Put | Send) and operation.key:
                 self.puts[operation.key] = operation
 
     def _is_own(self, operation: Operation) -> bool:

@@ -19,6 +19,8 @@ from straybit.journal.records import Detection
 
 REPAIR = "repair"
 """The name of the detection if a read makes a node repair its file, and no check logs that."""
+CLIENT_CHECKSUM = "client:checksum"
+"""Its name if a node passes the damage on with its stored checksum, which the client verifies."""
 
 
 class RotFindings:
@@ -78,7 +80,7 @@ class RotFindings:
     def detections(self) -> tuple[Detection, ...]:
         """The first notice of each check on each node, or else the repair that a read caused."""
         first: dict[tuple[str, str], Detection] = {}
-        for detection in self._logged():
+        for detection in (*self._logged(), *self._rejected()):
             first.setdefault((detection.by, detection.service), detection)
         if first or self.repaired_at is None or not self.latest.file.file_was_read:
             return tuple(first.values())
@@ -90,6 +92,11 @@ class RotFindings:
         """Rule out a node that loads a file and replaces it at every start, without any check."""
         is_up = not probes.problems or RotRead(self.node, ReadResult.RIGHT) in probes.reads
         return is_up and not probes.file.file_was_read and not probes.file.is_repaired
+
+    def _rejected(self) -> Iterator[Detection]:
+        for probes in self.rot.rounds:
+            if probes.reads_with(ReadResult.REJECTED):
+                yield Detection(by=CLIENT_CHECKSUM, service=self.rot.service, at_s=probes.ended)
 
     def _logged(self) -> Iterator[Detection]:
         rot = self.rot
@@ -142,6 +149,8 @@ class RotFindings:
     def refusal(self) -> str:
         """How the node refuses to use the damage that it has named, or an empty string."""
         latest = self.latest
+        if 0 < len(latest.reads_with(ReadResult.REJECTED)) == len(latest.problems):
+            return f"{self.node} keeps serving the damage, and its clients reject that"
         if not self.has_named_damage:
             return ""
         if latest.is_down:
@@ -171,6 +180,11 @@ class RotFindings:
             if rot.other_paths:
                 advice += f", or aim at another copy with path={rot.other_paths[0]!r}"
             return f"nothing shows that the damage in {rot.receipt} was read. {advice}"
+        if rot.is_copy_of_queue and not self.detections and self.repaired_at is None:
+            return (
+                "no check named the damage, and consumers may not have read the copy of "
+                f"{self.node}. Test bit rot on a broker with a single node"
+            )
         return "" if self.refusal else rot.why_unchecked
 
     def describe(self) -> str:

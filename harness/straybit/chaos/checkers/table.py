@@ -202,7 +202,7 @@ def _describe_no_effect(findings: TrialFindings) -> str:
     comparison = NO_STATE
     if findings.history.compared:
         comparison = "nothing differs"
-    elif any(ledger.read_through for ledger in findings.ledgers):
+    elif any(data.count_copies() for data in findings.data):
         comparison = "no read showed a wrong value"
     description = f"no check detected the flip, and {comparison}"
     if receivers := findings.delivery.unconfirmed:

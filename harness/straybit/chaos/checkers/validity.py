@@ -37,6 +37,7 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
     yield _doubt_about_refusal(findings)
     if history.ended is not None:
         yield doubt_about_disks(findings)
+        yield from _doubts_about_data(findings)
     yield from _earlier_damage(findings)
     yield blame_host(findings)
     yield describe_unjudged(findings)
@@ -50,6 +51,13 @@ def doubt_about_disks(findings: TrialFindings) -> str:
     doubts = [rot.doubt for rot in findings.rots]
     doubts += [period.doubt for period in findings.history.faults]
     return next(filter(None, doubts), "")
+
+
+def _doubts_about_data(findings: TrialFindings) -> Iterator[str]:
+    """A node that refuses a damaged file has a verdict, even if nothing works without it."""
+    has_refusal = any(rot.refusal for rot in findings.rots)
+    if not (findings.is_harm_proven or findings.stays_broken or has_refusal):
+        yield from (data.doubt for data in findings.data)
 
 
 def describe_missing_logs(user: str, nodes: Collection[str]) -> str:

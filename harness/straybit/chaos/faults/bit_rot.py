@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from straybit.chaos.disks import FileDamage, RotAim
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.site import Site
-from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.once.workload import unique_keys
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.quoting import gate
 from straybit_faults.flip import FlipIdError
@@ -45,13 +44,13 @@ class _Rot(Fault):
         self.is_control = rot.control
         self.needs_trial = damage.needs_trial
         self.damage = damage
-        self._written: Sequence[UniqueKeys] = ()
+        self._written: Sequence[UniqueValues] = ()
 
     def prepare(self) -> None:
         self.damage.prepare()
 
     def aim(self, workloads: WorkloadSet) -> None:
-        self._written = unique_keys(workloads)
+        self._written = workloads.unique_values()
 
     def apply(self) -> None:
         self.damage.inflict(self._written)

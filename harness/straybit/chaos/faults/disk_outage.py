@@ -7,8 +7,7 @@ from collections.abc import Sequence
 
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.once.workload import unique_keys
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.workload_set import WorkloadSet
 
 
@@ -17,7 +16,7 @@ class DiskEvent(ABC):
 
     def __init__(self, disks: NodeDisks) -> None:
         self.disks = disks
-        self.written: Sequence[UniqueKeys] = ()
+        self.written: Sequence[UniqueValues] = ()
         self.receipts: dict[str, str] = {}
         self.has_happened = False
 
@@ -43,7 +42,7 @@ class DiskOutage(Fault):
 
     def aim(self, workloads: WorkloadSet) -> None:
         """See Fault."""
-        self._event.written = unique_keys(workloads)
+        self._event.written = workloads.unique_values()
 
     def apply(self) -> None:
         """If this fails, the nodes stay down until the teardown has put their volumes back."""

@@ -2,7 +2,7 @@
 
 Where a command or a client reads the node's own copy, that tells what the node has.
 A read of S3 does not, because it asks the other nodes. There, the workload's keys and values
-that were in the node's files must be in them again.
+that were in the node's files must be in them again. A queue moves on, so any of its messages do.
 """
 
 from __future__ import annotations
@@ -14,11 +14,10 @@ import msgspec
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
-from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, key_of
+from straybit.chaos.workload.unique_values import UniqueValues
+from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, digits_of, key_of
 from straybit_faults.disk.private.protocol import DiskUsage
 
 
@@ -57,21 +56,18 @@ class _Replacement(DiskEvent):
 class _Holding:
     """What one node had of the workload's data."""
 
-    def __init__(self, node: str, disks: NodeDisks, written: Sequence[UniqueKeys]) -> None:
+    def __init__(self, node: str, disks: NodeDisks, written: Sequence[UniqueValues]) -> None:
         self._node = node
         self._disks = disks
         self._written = written
-        self._shown: dict[UniqueKeys, set[str]] = {}
+        self._shown: dict[UniqueValues, set[str]] = {}
         for unique in written:
-            if node in unique.layout.readers and not unique.path.reads_singly:
-                self._shown[unique] = set(unique.so_far().promised) - self._lacked(unique)
+            if node in unique.layout.readers and unique.shows_copies:
+                self._shown[unique] = unique.kept_keys() - unique.lacked_by(node)
         self._in_files: set[str] = set()
         self._owed_to_files: set[str] = set()
         self._not_in_files: set[str] = set()
-
-    def _lacked(self, unique: UniqueKeys) -> set[str]:
-        reading = unique.read_everywhere(TrialStage.INTERLUDE)[self._node]
-        return {*reading.missing, *reading.unread}
+        self._queues: list[UniqueValues] = []
 
     def _search(self) -> set[str]:
         return self._disks.search(self._node, KEY_OR_VALUE_PATTERN)
@@ -81,13 +77,20 @@ class _Holding:
         live: set[str] = set()
         for unique in self._written:
             if unique not in self._shown:
-                live.update(unique.so_far().promised, unique.store.quota.keys())
+                live.update(unique.kept_keys(), unique.store.quota.keys())
         self._in_files = self._search()
         self._owed_to_files = {mark for mark in self._in_files if key_of(mark) in live}
         self._not_in_files = set(self._owed_to_files)
+        queues = (unique for unique in self._written if unique.layout.is_queue)
+        self._queues = list(filter(self._has_messages_of, queues))
+
+    def _has_messages_of(self, queue: UniqueValues) -> bool:
+        return bool(self._disks.search(self._node, digits_of(queue.run)))
 
     def describe_lack(self) -> list[str]:
         """Return a line if the node does not have all of it again."""
+        if not all(map(self._has_messages_of, self._queues)):
+            return [f"{self._node} no longer stores the messages of the queue"]
         if self._not_in_files:
             self._not_in_files -= self._search()
         had = set(map(key_of, self._owed_to_files))
@@ -98,7 +101,7 @@ class _Holding:
             lacks -= {key for key in store.puts if store.may_have_expired(key, now)}
         for unique, keys in self._shown.items():
             had |= keys
-            lacks |= keys & self._lacked(unique)
+            lacks |= keys & unique.lacked_by(self._node)
         if not lacks:
             return []
         return [f"{self._node} lacks {len(lacks):,} of the {len(had):,} writes that it had"]
@@ -106,7 +109,7 @@ class _Holding:
     def explain_doubt(self) -> str:
         """Return why nothing shows that the node has its data again, or an empty string."""
         node = self._node
-        if self._owed_to_files:
+        if self._owed_to_files or self._queues:
             return ""
         if not any(self._shown.values()):
             return (

@@ -17,7 +17,6 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.operations import Operation, StoreLayout
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
-from straybit.chaos.workload.once.workload import unique_keys
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 
@@ -86,7 +85,7 @@ class NoSpace(Fault):
         self._clock.wait_until(has_sign, timeout_s, every_s=0.2)
 
     def _find_symptom(self) -> str:
-        written = unique_keys(self._workloads) if self._workloads else ()
+        written = self._workloads.unique_values() if self._workloads else ()
         by_store = (find_signs(one.layout, one.operations(), self._began) for one in written)
         return next(itertools.chain(*by_store), "")
 

@@ -13,8 +13,8 @@ from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.site import Site
-from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.pacer import Pacer
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import digits_of
 from straybit_faults.disk.private.protocol import CutResult, FileLoss
 
@@ -82,12 +82,12 @@ class _Cut(DiskEvent):
                 )
 
     def _is_replica(self, node: str) -> bool:
-        own_copies = (unique for unique in self.written if not unique.path.reads_singly)
+        own_copies = (unique for unique in self.written if unique.shows_copies)
         return any(node in unique.layout.replicas for unique in own_copies)
 
 
 @contextmanager
-def _hurrying(written: Sequence[UniqueKeys]) -> Iterator[None]:
+def _hurrying(written: Sequence[UniqueValues]) -> Iterator[None]:
     """Write without pauses. In the time that a kill takes, a store's timer could sync the rest.
 
     Objects are left alone: their syncs would commit the names of all files before them.
@@ -99,7 +99,7 @@ def _hurrying(written: Sequence[UniqueKeys]) -> Iterator[None]:
         yield
 
 
-def _hurry(unique: UniqueKeys, pacer: Pacer) -> None:
+def _hurry(unique: UniqueValues, pacer: Pacer) -> None:
     def write(node: str) -> float:
         unique.write(node)
         return HURRIED_PAUSE_S

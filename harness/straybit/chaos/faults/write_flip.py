@@ -20,7 +20,7 @@ import msgspec
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.link_fault import LinkFault
 from straybit.chaos.instruments import InstrumentedSystem
-from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import VALUE_LENGTH, prefix_of, searchable_run
 from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
 from straybit_faults.receipt import Receipt
@@ -60,26 +60,27 @@ class WriteFlip(LinkFault):
                 "write=True needs a workload: add `stores`, `s3`, or `write` and `read`, "
                 "to x-straybit, and do not set --straybit-max-writes to 0"
             )
-        writers = workloads.of_type(WriteOnce)
+        written = workloads.unique_values()
         if not self._is_armed:
-            aim = {"text": self._mark_new_writes(writers), "id_length": VALUE_LENGTH}
+            aim = {"text": self._mark_new_writes(written), "id_length": VALUE_LENGTH}
             self._arm(self._toxic.attributes | aim)
         elif self._writes_left <= 0 and self._seconds_left <= 0 and self._sizes:
             self._take_next_aim()
         began = self._clock.now()
-        before = _count_acknowledged(writers)
-        on_each_store(WriteOnce.write_for_flip, writers)
+        before = _count_acknowledged(written)
+        writers = [workload for workload in workloads if workload.values]
+        on_each_store(lambda writer: writer.write_for_flip(), writers)
         self._clock.pause(WRITE_INTERVAL_S)
-        self._writes_left -= _count_acknowledged(writers) - before
+        self._writes_left -= _count_acknowledged(written) - before
         self._seconds_left -= self._clock.now() - began
         return True
 
-    def _mark_new_writes(self, writers: Sequence[WriteOnce]) -> str:
+    def _mark_new_writes(self, written: Sequence[UniqueValues]) -> str:
         """Return a text with which every value begins from now on, and no earlier one."""
-        run = searchable_run(writers[0].store.new_run())
-        for writer in writers:
-            writer.keys.run = run
-            writer.keys.checksum = self._checksum
+        run = searchable_run(written[0].store.new_run())
+        for unique in written:
+            unique.run = run
+            unique.checksum = self._checksum
         return prefix_of(run)
 
     def apply(self) -> None:
@@ -121,5 +122,5 @@ class WriteFlip(LinkFault):
         self._arm({"burst": self._sizes.popleft(), "bit": 0, "control": self._flip.control})
 
 
-def _count_acknowledged(writers: Sequence[WriteOnce]) -> int:
-    return sum(len(writer.keys.acknowledged) for writer in writers)
+def _count_acknowledged(written: Sequence[UniqueValues]) -> int:
+    return sum(len(unique.acknowledged) for unique in written)

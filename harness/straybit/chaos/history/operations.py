@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from enum import StrEnum
+from typing import ClassVar
 from urllib.parse import quote
 
 import msgspec
@@ -88,7 +89,45 @@ class List(msgspec.Struct, frozen=True, tag="list", omit_defaults=True):
     only: tuple[str, ...] | None = None
 
 
-Request = Put | PutIf | Get | Delete | List
+class Send(msgspec.Struct, frozen=True, tag="send", omit_defaults=True):
+    """Send a batch of messages, of which `key` is the first.
+
+    The flags say what an earlier round of a storm has checked, so that this one does not owe it.
+    """
+
+    key: str
+    was_delivered: bool = False
+    was_read: bool = False
+
+
+class Receive(msgspec.Struct, frozen=True, tag="receive"):
+    """Get messages as a consumer. A poll that brings nothing is not logged."""
+
+    key: ClassVar[str] = ""
+
+
+class ReadLog(msgspec.Struct, frozen=True, tag="read-log"):
+    """Read one page of a log. The pages of a reading share the event with which it began."""
+
+    reading: int
+    key: ClassVar[str] = ""
+
+
+class AskBacklog(msgspec.Struct, frozen=True, tag="ask-backlog"):
+    """Ask whether a broker has anything left for the consumers."""
+
+    key: ClassVar[str] = ""
+
+
+Request = Put | PutIf | Get | Delete | List | Send | Receive | ReadLog | AskBacklog
+
+
+class LoggedMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A message by its key. Any other value than that of a key is quoted instead."""
+
+    key: str
+    partition: int = 0
+    offset: int | None = None
 
 
 class HttpReply(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -128,6 +167,11 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Requests with different stores may reach different data."""
     reading: int = 0
     """The reads that were sent together, to meet every key or server, share this number."""
+
+    # Only for brokers
+    messages: tuple[LoggedMessage, ...] = ()
+    is_end: bool = False
+    """Whether the broker has said that nothing follows."""
 
     # Only for S3
     bucket: str = ""
@@ -195,6 +239,8 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     stopped_at: float = 0.0
     why_light: str = ""
     """Why only the steady writes went on, without the load."""
+    is_queue: bool = False
+    """Whether its messages are gone once they are consumed."""
     replicates_one_log: bool = False
     """Whether its replicas must also agree on the writes that were never acknowledged."""
 

@@ -293,6 +293,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The stores of the workload."""
     hot_keys: list[StoreLayout] = []
     """The stores of the mixed workload."""
+    topics: list[StoreLayout] = []
+    """The brokers of the workload."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
     rot: list[RotHistory] = []

@@ -39,6 +39,7 @@ class ReadResult(StrEnum):
     MISSING = "lacked acknowledged data"
     UNANSWERED = "got no answer"
     FAILED = "failed"
+    REJECTED = "failed the client's checksum"
     RIGHT = "returned the right data"
 
 
@@ -77,7 +78,7 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def problems(self) -> tuple[str, ...]:
         """Why the system did not work."""
-        failures = self.reads_with(ReadResult.FAILED, ReadResult.UNANSWERED)
+        failures = self.reads_with(ReadResult.FAILED, ReadResult.REJECTED, ReadResult.UNANSWERED)
         return (*self.unhealthy, *map(str, failures))
 
 
@@ -98,6 +99,8 @@ class RotHistory(msgspec.Struct, kw_only=True):
     """The node's other files with the same data."""
     why_unchecked: str = ""
     """Why the node could hold a wrong value that no read shows."""
+    is_copy_of_queue: bool = False
+    """Whether consumers may have got the same messages from another node."""
 
     rounds: list[RotRound] = []
     copies: dict[str, str] = {}

@@ -219,6 +219,10 @@ class StormTrial:
         """Check `Trial.expect_no_duplicates` in the same way."""
         self._expect(Promise.NO_DUPLICATES)
 
+    def expect_in_order(self) -> None:
+        """Check `Trial.expect_in_order` in the same way."""
+        self._expect(Promise.IN_ORDER)
+
     def _expect(self, promise: Promise) -> None:
         self._workloads.require(workload_for(promise))
         self._unchecked[promise] = {}

@@ -132,10 +132,12 @@ def _record_fault(period: FaultPeriod, kind: str, zero: float) -> RoundFault:
 def _count_operations(history: TrialHistory) -> Counter[Status]:
     """An operation may be in the logs of two rounds. It counts for the one in which it ended."""
     statuses: Counter[Status] = Counter()
-    for origin, layouts in ((Origin.WORKLOAD, history.stores), (Origin.MIXED, history.hot_keys)):
+    usual = [*history.stores, *history.topics]
+    for origin, layouts in ((Origin.WORKLOAD, usual), (Origin.MIXED, history.hot_keys)):
         spans = {one.name: (one.first_event, one.owed_until or math.inf) for one in layouts}
         for operation in history.log:
             if operation.origin is origin and operation.stage is TrialStage.FAULT:
                 first, last = spans[operation.store]
-                statuses[operation.status] += first < operation.completed < last
+                if first < operation.completed < last:
+                    statuses[operation.status] += len(operation.messages) or 1
     return statuses

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from straybit.chaos.checkers.availability import check_availability, spared_nodes
 from straybit.chaos.checkers.data.catalog import check_workloads
-from straybit.chaos.checkers.ledger import fault_began_at, store_logs
+from straybit.chaos.checkers.ledger import fault_began_at, write_logs
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.durations import format_duration
@@ -88,10 +88,10 @@ def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreLog]:
         raise UnsupportedError(
             "a PowerLoss or a Restart comes after its block; use Kill with expect_available"
         )
-    stores = [store for store in store_logs(history) if spared_nodes(history, store)]
+    stores = [store for store in write_logs(history) if spared_nodes(history, store)]
     if not stores:
         raise UnsupportedError(
             "expect_available needs a node that the fault spares, and it hits all of "
-            f"{', '.join(history.stores[0].writers)}; use expect_recovered"
+            f"{', '.join(write_logs(history)[0].layout.writers)}; use expect_recovered"
         )
     return stores

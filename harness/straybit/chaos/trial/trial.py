@@ -11,7 +11,7 @@ from typing import Self
 import msgspec
 
 from straybit.backends import BackendError
-from straybit.chaos.checkers.data.catalog import check_workloads, judge_of, require_promise
+from straybit.chaos.checkers.data.catalog import check_workloads, judges_of, require_promise
 from straybit.chaos.checkers.data.protocol import Promise
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence
@@ -446,16 +446,25 @@ class Trial(Phases):
     def expect_no_duplicates(self) -> None:
         """Check that `read` never showed a write more often than it does without a fault.
 
+        In a broker's log, no value may be at two offsets. A redelivery is no duplicate.
         Inside the `with` block, this is checked at its end.
         Raises TrialFailed, or InvalidTrial if no write met the fault.
         """
         self._expect_promise(Promise.NO_DUPLICATES)
 
+    def expect_in_order(self) -> None:
+        """Check that each partition of a log has each producer's messages in their order.
+
+        Inside the `with` block, this is checked at its end.
+        Raises TrialFailed, or InvalidTrial if the broker has only a queue.
+        """
+        self._expect_promise(Promise.IN_ORDER)
+
     def _expect_promise(self, promise: Promise) -> None:
         self._require_workload(promise)
-        judge = judge_of(promise, self.history)
+        judges_of(promise, self.history)  # raises at once if there are none
         if self.record is not None:
-            judge.require(promise)
+            require_promise(promise, self.history)
         self._promises += (promise,)
 
     def _require_workload(self, method: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import random
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -84,7 +85,8 @@ class Workloads:
     @property
     def stores_in_use(self) -> list[Store]:
         """The stores that every trial writes to."""
-        return self._stores_for(WORKLOADS[0]) if self.max_writes else []
+        usual = [one for one in WORKLOADS if one.name is None] if self.max_writes else []
+        return [store for workload_type in usual for store in self._stores_for(workload_type)]
 
     @property
     def widest(self) -> str | None:
@@ -211,13 +213,18 @@ class Workloads:
             )
             for store in stores
         }
-        by_store = on_each(
-            lambda store: workload_type.open(store, openings[store]),
-            stores,
-            self.clock,
-            in_turn=any(store.has_rotation for store in stores),
-        )
-        return [workload for workloads in by_store for workload in workloads]
+        opened: dict[Store, Sequence[Workload]] = {}
+
+        def open_on(store: Store) -> None:
+            opened[store] = workload_type.open(store, openings[store])
+
+        try:
+            on_each(open_on, stores, self.clock, in_turn=any(one.has_rotation for one in stores))
+        except BaseException:
+            for workload in itertools.chain(others, *opened.values()):
+                workload.stop()
+            raise
+        return [workload for store in stores for workload in opened[store]]
 
     def resume(self) -> WorkloadStart:
         """Replace the current workload by one that takes over its intact writes.

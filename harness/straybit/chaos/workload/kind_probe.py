@@ -61,7 +61,7 @@ class KindProbe:
     def problems(self) -> list[str]:
         """A line for each way in which the duty is not met."""
         kind = self._duty.noun or self._duty.kind
-        is_write = kind in (Kind.ADD, Kind.PUT)
+        is_write = kind in (Kind.ADD, Kind.PUT, Kind.SEND)
         if not self._duty.nodes:
             return ["all nodes are down"]
         if not self.accepting:

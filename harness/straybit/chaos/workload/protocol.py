@@ -18,6 +18,7 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.kind_probe import Duty, find_unmet
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.unique_values import UniqueValues
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -121,6 +122,8 @@ class Workload(ABC):
     noun: ClassVar[str] = "the workload"
     needs: ClassVar[str] = ""
     """What a description must have for it."""
+    values: UniqueValues | None = None
+    """What faults of data can aim at."""
 
     def __init__(self, store: Store, layout: StoreLayout, clock: WorkloadClock) -> None:
         self.store = store
@@ -163,8 +166,15 @@ class Workload(ABC):
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
         """Send steady traffic until `pacer` is closed."""
 
+    def stop(self) -> None:  # noqa: B027 - optional
+        """End the work that goes on without the pacer, since an audit needs it."""
+
     def write_now(self) -> None:  # noqa: B027 - optional
         """Write once through each node and wait for that, if the latest writes are easy to lose."""
+
+    def write_for_flip(self) -> None:
+        """Write the `values` that a flip is waiting for."""
+        self.write_now()
 
     def rushing(self) -> AbstractContextManager[None]:
         """Return a context manager for the time of a kill, in which it may work harder."""

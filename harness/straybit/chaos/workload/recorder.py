@@ -7,7 +7,7 @@ import math
 import sys
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
@@ -19,6 +19,7 @@ from straybit.chaos.history.operations import (
     Get,
     HttpReply,
     List,
+    LoggedMessage,
     Operation,
     Origin,
     Put,
@@ -220,7 +221,30 @@ class Recorder:
         self.log.complete(answered)
         return reply
 
-    def _invoke(self, request: Request, *, bucket: str = "") -> Operation:
+    def exchange(
+        self,
+        request: Request,
+        ask: Callable[[], tuple[Sequence[LoggedMessage], bool]],
+        *,
+        sent: Sequence[LoggedMessage] = (),
+    ) -> Operation:
+        """Log a request to a broker, and raise its errors. `ask` gives `messages` and `is_end`."""
+        operation = self._invoke(request, messages=tuple(sent))
+        with self._logging_errors(operation):
+            messages, is_end = ask()
+        answered = self._ended(operation, Status.OK)
+        return self.log.complete(
+            msgspec.structs.replace(answered, messages=tuple(messages), is_end=is_end)
+        )
+
+    def fail(self, request: Request, error: Exception) -> None:
+        """Log a request that has just failed."""
+        failed = self._ended(self._invoke(request), _status_after(error), describe_error(error))
+        self.log.complete(failed)
+
+    def _invoke(
+        self, request: Request, *, bucket: str = "", messages: tuple[LoggedMessage, ...] = ()
+    ) -> Operation:
         now = self.now()
         operation = Operation(
             node=self.node,
@@ -233,6 +257,7 @@ class Recorder:
             stage=self.stage,
             store=self.store,
             reading=self.reading,
+            messages=messages,
             bucket=bucket,
             link=self.link,
         )

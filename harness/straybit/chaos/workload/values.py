@@ -7,6 +7,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterator
 
+from straybit.chaos.history.operations import digest_of
 from straybit.chaos.workload.payloads import payload
 
 MARKER = "sbdata"
@@ -16,6 +17,9 @@ PADDING_BYTES = (44, 44, 8_000)
 """What follows the value in successive objects. Many stores keep small ones in their metadata."""
 TEXT_PADDING = ((128, 8_000), (16, 1_000), (2, 0), (1, 44))
 """How many characters follow the value in every so many texts. The first rule that fits counts."""
+_LONG_MESSAGE_SUFFIX = "ff"
+_DIGESTS_IN_LONG_MESSAGE = 320
+"""One message in 256 has 5 kB. RabbitMQ keeps those above 4 kB in other files."""
 _KEY_MARKER = "sbkey"
 """Keys have their own marker, so that a fault can aim at values alone."""
 
@@ -82,6 +86,25 @@ def text_of(key: str) -> bytes:
         size for step, (every, size) in enumerate(TEXT_PADDING) if number % every == step % every
     )
     return value_of(key) + base64.b64encode(payload(0, key, size * 3 // 4))
+
+
+def message_of(key: str) -> bytes:
+    """Return the whole message of a key. Its digest keeps a flip from making that of another."""
+    is_long = key.endswith(_LONG_MESSAGE_SUFFIX)
+    digest = digest_of(key.encode()).encode()
+    return value_of(key) + b":" + digest * (_DIGESTS_IN_LONG_MESSAGE if is_long else 1)
+
+
+def key_of_message(value: bytes) -> str | None:
+    """Return the key for which `message_of` returns this value, if there is one."""
+    key = key_of(value[:VALUE_LENGTH].decode("latin-1"))
+    return key if message_of(key) == value else None
+
+
+def split_key(key: str) -> tuple[str, int]:
+    """Return the digits of a key's run, and its number."""
+    digits = key.removeprefix(_KEY_MARKER)
+    return digits[:8], int(digits[8:], 16)
 
 
 def key_of(key_or_value: str) -> str:

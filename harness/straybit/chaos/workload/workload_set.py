@@ -12,6 +12,7 @@ from typing import TypeVar
 
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions, Workload, on_each
+from straybit.chaos.workload.unique_values import UniqueValues
 
 T = TypeVar("T")
 W = TypeVar("W", bound=Workload)
@@ -36,9 +37,9 @@ class WorkloadSet:
     def __iter__(self) -> Iterator[Workload]:
         return iter(self._workloads)
 
-    def of_type(self, workload_type: type[W]) -> list[W]:
-        """Return one kind of workload, for a fault that aims at its data."""
-        return [workload for workload in self if isinstance(workload, workload_type)]
+    def unique_values(self) -> list[UniqueValues]:
+        """Return the data of each store, for a fault that aims at it."""
+        return [workload.values for workload in self if workload.values]
 
     def by_type(self) -> list[list[Workload]]:
         """Return the workloads of each kind."""
@@ -62,6 +63,11 @@ class WorkloadSet:
 
     def stop(self) -> None:
         """Begin no more operations, and wait for those in progress; safe to call twice."""
+        self._close_pacer()
+        for workload in self:
+            workload.stop()
+
+    def _close_pacer(self) -> None:
         pacer, self._pacer = self._pacer, None
         if pacer is not None:
             pacer.close()
@@ -74,7 +80,7 @@ class WorkloadSet:
     def yield_to_audit(self) -> None:
         """Do the same before an audit. Its reads must also be alone to meet each server in turn."""
         if not self.goes_on or any(workload.store.has_rotation for workload in self):
-            self.stop()
+            self._close_pacer()
 
     @contextmanager
     def rushing(self) -> Iterator[None]:

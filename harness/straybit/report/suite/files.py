@@ -101,7 +101,7 @@ def _case_of(row: SuiteRow) -> _Case:
     *parents, name = file.removesuffix(".py").replace("/", "."), *names
     output = [f"{view.fault}: {view.catch}" for view in row.catches]
     output += [f"recovery {view.took}, {view.budget}" for view in row.recoveries]
-    data = [check.summary for check in row.test.data if check.hot_keys]
+    data = [check.summary for check in row.test.data if check.hot_keys or check.promises]
     output += without_repeats(data + describe_promises(row.test.data), row.test.data)
     for storm in row.test.storms:
         output += summarize_storm(storm)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from straybit.journal.data_checks import DataCheck, WriteLane
+from straybit.journal.data_checks import DataCheck, LaneKind, WriteLane
 
 
 def join_lanes(checks: Iterable[DataCheck]) -> list[WriteLane]:
@@ -14,16 +14,17 @@ def join_lanes(checks: Iterable[DataCheck]) -> list[WriteLane]:
     by_node = defaultdict(list)
     for check in checks:
         for lane in check.lanes:
-            by_node[lane.node].append(lane)
+            by_node[lane.kind, lane.node].append(lane)
     return [
         WriteLane(
             node=node,
+            kind=kind,
             acknowledged=sum(lane.acknowledged for lane in lanes),
             failed=sum(lane.failed for lane in lanes),
             lost=sum(lane.lost for lane in lanes),
             runs=tuple(run for lane in lanes for run in lane.runs),
         )
-        for node, lanes in by_node.items()
+        for (kind, node), lanes in by_node.items()
     ]
 
 
@@ -48,6 +49,7 @@ class WriteCounts:
     def of(cls, checks: Sequence[DataCheck], *, each_once: bool = False) -> WriteCounts:
         """Add up these checks. `each_once` leaves out writes that several of them have read."""
         lanes = [lane for check in checks for lane in check.lanes]
+        lanes = [lane for lane in lanes if lane.kind is not LaneKind.DELIVERIES]
         checked = [check for check in checks if check.was_read]
         repeated = sum(check.repeated for check in checks) if each_once else 0
         mixed = [check.hot_keys for check in checks if check.hot_keys]

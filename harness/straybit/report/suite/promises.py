@@ -16,15 +16,19 @@ def mixed_trials(checks: Iterable[DataCheck]) -> Iterator[tuple[str, HotKeyCheck
         yield f"mixed trial {number}, " if len(trials) > 1 else "", trial
 
 
-def list_promises(checks: Iterable[DataCheck]) -> list[tuple[str, PromiseCheck]]:
-    """Return each promise of each mixed trial, after the trial's prefix."""
-    return [
+def list_promises(checks: Sequence[DataCheck]) -> list[tuple[str, PromiseCheck]]:
+    """Return each promise of each trial, after the trial's prefix."""
+    promises = [
         (prefix, promise) for prefix, trial in mixed_trials(checks) for promise in trial.promises
     ]
+    for number, check in enumerate(checks, 1):
+        prefix = f"trial {number}, " if len(checks) > 1 else ""
+        promises += [(prefix, promise) for promise in check.promises]
+    return promises
 
 
-def describe_promises(checks: Iterable[DataCheck]) -> list[str]:
-    """Return a line for each promise of each mixed trial."""
+def describe_promises(checks: Sequence[DataCheck]) -> list[str]:
+    """Return a line for each promise of each trial."""
     return [f"{prefix}{promise}" for prefix, promise in list_promises(checks)]
 
 
@@ -35,9 +39,9 @@ def without_repeats(lines: Iterable[str], checks: Sequence[DataCheck]) -> Iterat
         for violation in trial.violations:
             key = f" (key {violation.key})"
             short_forms[violation.sentence + key] = AS_ABOVE + key
-        for promise in trial.promises:
-            if promise.verdict is PromiseVerdict.BROKEN:  # perhaps without an example
-                short_forms[promise.reason] = AS_ABOVE
+    for _, promise in list_promises(checks):
+        if promise.verdict is PromiseVerdict.BROKEN:  # perhaps without an example
+            short_forms[promise.reason] = AS_ABOVE
 
     told: set[str] = set()
     for line in lines:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import host_problems
@@ -184,7 +185,7 @@ def _wrong_values_and_crashes(findings: TrialFindings) -> Iterator[str]:
         yield f"{answer.request} {answer.wrong}".strip()
     for stored in findings.clients.stored:
         yield f"{stored.request} {stored.damage}"
-    if any(ledger.changed for ledger in findings.ledgers):
+    if any(Risk.WRONG_DATA in data.find_risks() for data in findings.data):
         yield findings.data_problems[0]
 
 

@@ -55,6 +55,7 @@ def compose_site(system: ComposeSystem) -> Site:
         balancer_links=lambda: by_forwarder(host.upload_links, host.names()),
         stores=lambda: system.data.stores,
         admit=system.data.admit,
+        retire_topics=system.data.retire_topics,
         keep_data=partial(_keep_data, host),
         check_replacements=ReplacementCheck(system),
         instance_of=host.instance_of,

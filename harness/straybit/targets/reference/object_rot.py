@@ -15,7 +15,7 @@ from straybit.chaos.faults.bit_rot import BitRot
 from straybit.chaos.faults.host_faults import HostReceipt
 from straybit.chaos.history.operations import DIGEST_LENGTH
 from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
-from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.target import Time
 from straybit.targets.reference.control import Control, ControlError
 from straybit_faults.disk.protocol import FileStatus
@@ -70,7 +70,7 @@ class ObjectRot(FileDamage):
         self._object = (rot.bucket or "", rot.key or "")
         self._was_read = False
 
-    def inflict(self, written: Sequence[UniqueKeys]) -> None:
+    def inflict(self, written: Sequence[UniqueValues]) -> None:
         """See FileDamage."""
         rot = self._rot
         if rot.key is None:
@@ -102,7 +102,7 @@ class ObjectRot(FileDamage):
             about=path,
         )
 
-    def _find_workload_object(self, written: Sequence[UniqueKeys]) -> tuple[str, str]:
+    def _find_workload_object(self, written: Sequence[UniqueValues]) -> tuple[str, str]:
         keys = {key for unique in written for key in unique.acknowledged}
         for stored in self._control.objects():
             if stored.key in keys:

@@ -32,6 +32,10 @@ class StoreRun(Generic[S]):
         self.topics = Topics(self.name)
 
 
+def _refuse_command(_command: str, _timeout_s: float) -> str:
+    raise OSError("this node is in no container")
+
+
 @dataclass(eq=False)
 class StoreNode(Generic[S]):
     """One server. `address` returns where it is right now, and raises OSError if it is down."""
@@ -49,6 +53,8 @@ class StoreNode(Generic[S]):
     """Like `address`, for another port of its host."""
     identity: bytes = field(default=b"", repr=False)
     """The certificate and key of a client, as PEM."""
+    execute: Callable[[str, float], str] = _refuse_command
+    """Runs a shell command beside the server, with a timeout in seconds. Raises OSError."""
 
     def open_socket(self, timeout_s: float) -> socket.socket:
         """Return a new connection without TLS. Raises OSError."""

@@ -12,7 +12,7 @@ from straybit.chaos.workload.stores.load import MAX_MEGABYTES
 DEFAULT = "default"
 """The value of a setting that the driver leaves to the server."""
 SECRETS = ("password", "token")
-TEXTS = (*SECRETS, "user", "database", "auth_source", "certificate", "key")
+TEXTS = (*SECRETS, "user", "database", "vhost", "auth_source", "certificate", "key")
 """The settings that may refer to a place in a node's container, such as `$PASSWORD`."""
 
 Count = Annotated[int, msgspec.Meta(ge=0)]

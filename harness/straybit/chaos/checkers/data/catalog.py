@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from straybit.chaos.checkers.data.messages import MessageFindings
 from straybit.chaos.checkers.data.mixed import HotKeyFindings
 from straybit.chaos.checkers.data.once import WriteOnceFindings
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext
@@ -10,8 +13,7 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck
 from straybit.outcome import Outcome
 
-DATA_CHECKERS: tuple[type[DataFindings], ...] = (WriteOnceFindings, HotKeyFindings)
-"""If several can judge a promise, the last one does."""
+DATA_CHECKERS: tuple[type[DataFindings], ...] = (WriteOnceFindings, HotKeyFindings, MessageFindings)
 
 
 def check_workloads(history: TrialHistory) -> list[DataFindings]:
@@ -54,7 +56,9 @@ def _describe_own_data(history: TrialHistory) -> str:
     """A store may keep the workload's table, and lose one with other settings."""
     is_model = history.traits.is_shared
     unwatched = [
-        store for store in history.stores if set(store.readers).isdisjoint(history.compared)
+        store
+        for store in (*history.stores, *history.topics)
+        if set(store.readers).isdisjoint(history.compared)
     ]
     if is_model or not unwatched:
         return ""
@@ -68,16 +72,22 @@ def workload_for(promise: Promise) -> str | None:
     return next(checker.workload for checker in DATA_CHECKERS if promise in checker.promises)
 
 
-def judge_of(promise: Promise, history: TrialHistory) -> DataFindings:
-    """Return the findings that can tell whether a promise was kept. Raises UnsupportedError."""
-    for data in reversed(check_workloads(history)):
-        if promise in data.promises:
-            return data
-    raise UnsupportedError(
-        f'{promise} needs cluster.trial(..., workload="{workload_for(promise)}")'
-    )
+def judges_of(promise: Promise, history: TrialHistory) -> list[DataFindings]:
+    """Return the findings that can tell whether a promise was kept. Raises UnsupportedError.
+
+    A workload that the test has asked for takes the place of the usual ones.
+    """
+    judges = [data for data in check_workloads(history) if promise in data.promises]
+    if not judges:
+        needs = next(checker.needs for checker in DATA_CHECKERS if promise in checker.promises)
+        raise UnsupportedError(f"{promise} needs {needs}")
+    return [data for data in judges if data.workload] or judges
 
 
 def require_promise(promise: Promise, history: TrialHistory) -> None:
     """Raise TrialFailed if a promise was broken, and InvalidTrial if that is not known."""
-    judge_of(promise, history).require(promise)
+    *others, last = judges_of(promise, history)
+    last.require(promise)
+    for data in others:
+        with suppress(UnsupportedError):  # the promise does not apply to its stores
+            data.require(promise)

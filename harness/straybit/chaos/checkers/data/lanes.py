@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.chaos.checkers.ledger import LedgerFindings
+from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import StoreLog
-from straybit.journal.data_checks import WriteFate, WriteLane, WriteRun
+from straybit.journal.data_checks import LaneKind, WriteFate, WriteLane, WriteRun
 
 MAX_SLOTS = 200
 """The number of parts into which a long trial is divided."""
@@ -33,10 +34,37 @@ def draw_lanes(
     return tuple(_make_lane(node, by_node[node]) for node in sorted(by_node))
 
 
-def _make_lane(node: str, writes: Sequence[tuple[float, WriteFate]]) -> WriteLane:
+def draw_topic(topic: TopicFindings, *, zero: float) -> Iterator[WriteLane]:
+    """Yield a lane for the sends through each node, and one for the deliveries to all consumers."""
+    own = (send.began for send in topic.sends if send.invoked > topic.layout.first_event)
+    began = min(own, default=zero)
+    by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
+    for key, send in topic.sent.items():
+        fate = WriteFate.ACKNOWLEDGED if send.is_ok else WriteFate.FAILED
+        if key in topic.lost:
+            fate = WriteFate.LOST
+        if send.completed:
+            by_node[send.node].append((max(send.began, began) - zero, fate))
+    for node in sorted(by_node):
+        yield _make_lane(node, by_node[node], LaneKind.SENDS)
+
+    deliveries = []
+    for delivery in topic.deliveries:
+        fates = [WriteFate.ACKNOWLEDGED] * len(delivery.messages)
+        if delivery.error:
+            fates = [WriteFate.FAILED]
+        deliveries += [(delivery.ended - zero, fate) for fate in fates]
+    if deliveries:
+        yield _make_lane(topic.layout.name, deliveries, LaneKind.DELIVERIES)
+
+
+def _make_lane(
+    node: str, writes: Sequence[tuple[float, WriteFate]], kind: LaneKind = LaneKind.WRITES
+) -> WriteLane:
     counts = Counter(fate for _, fate in writes)
     return WriteLane(
         node=node,
+        kind=kind,
         acknowledged=len(writes) - counts[WriteFate.FAILED],
         failed=counts[WriteFate.FAILED],
         lost=counts[WriteFate.LOST],

@@ -34,6 +34,7 @@ class HotKeyFindings(DataFindings):
 
     checker = "hot-keys"
     workload = "mixed"
+    needs = 'cluster.trial(..., workload="mixed")'
     promises = tuple(_CHECKS)
 
     @property

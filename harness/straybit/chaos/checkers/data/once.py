@@ -74,6 +74,14 @@ class WriteOnceFindings(DataFindings):
             if ledger.changed:
                 yield Risk.WRONG_DATA
 
+    def wrong_nodes(self) -> list[str]:
+        """See DataFindings."""
+        return [node for ledger in self.ledgers for node in ledger.wrong_nodes]
+
+    def count_copies(self) -> int:
+        """See DataFindings."""
+        return max(len(ledger.read_through) for ledger in self.ledgers)
+
     @property
     def unread(self) -> list[str]:
         """See DataFindings."""

@@ -23,6 +23,7 @@ class Promise(StrEnum):
     FRESH_LISTINGS = "expect_fresh_listings"
     LINEARIZABILITY = "expect_linearizable"
     NO_DUPLICATES = "expect_no_duplicates"
+    IN_ORDER = "expect_in_order"
 
 
 class Risk(StrEnum):
@@ -58,6 +59,8 @@ class DataFindings(ABC):
     """Its name in a record's `decided_by`."""
     workload: ClassVar[str | None] = None
     """The name of its workload; see `Workload`."""
+    needs: ClassVar[str] = "a store with keys"
+    """What a trial must have for its promises."""
     promises: ClassVar[Collection[Promise]] = ()
 
     def __init__(self, history: TrialHistory) -> None:
@@ -76,6 +79,19 @@ class DataFindings(ABC):
     @abstractmethod
     def find_risks(self) -> Iterable[Risk]:
         """Return the kinds of that harm."""
+
+    def wrong_nodes(self) -> Iterable[str]:
+        """Return the nodes on which it has shown, as far as that is known."""
+        return ()
+
+    def count_copies(self) -> int:
+        """Return through how many nodes the same data was compared, at most."""
+        return 0
+
+    @property
+    def doubt(self) -> str:
+        """Why the absence of harm proves nothing, or an empty string."""
+        return ""
 
     @property
     @abstractmethod

@@ -22,13 +22,11 @@ from functools import partial
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.protocol import Conditions
-from straybit.chaos.workload.stores.load import Load
+from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE, Load
 
 CLIENTS_PER_NODE = 8
 INTERVAL_S = 0.2
 BUSY_SHARE = 0.6
-MAX_RATE = 1200.0
-"""The most writes a second, for all stores together, unless a rate is fixed."""
 RUSH_S = 0.2
 """How long before a kill the rush begins. A client that rests joins with its next burst."""
 MAX_RUSH_BYTES = 1_000_000
@@ -36,8 +34,6 @@ HEAD_START_S = 10.0
 """A storm spreads the data that a run may write over its length, and may be this far ahead."""
 STORM_TIMEOUT_S = 2.0
 """A write may hang long after a failover. Its client would miss the next faults of a storm."""
-AFTER_FAULT_S = 20.0
-"""The load of a trial ends this long after a fault. A broken cluster would use up its data."""
 
 
 class Bursts:
@@ -108,8 +104,7 @@ class Bursts:
     def _may_write(self, node: str) -> bool:
         keys, conditions = self._keys, self._conditions
         if self._load.is_used_up:
-            limit = f"{self._load.max_megabytes:g} MB for a run"
-            keys.layout.why_light = f"the load had reached its limit of {limit}"
+            keys.layout.why_light = self._load.describe_limit()
         is_stopped = keys.layout.why_light or keys.layout.why_stopped
         must_rest = conditions.must_wait() or conditions.is_resting() or self._is_long_after_fault()
         return node in keys.accepting and not (is_stopped or must_rest)

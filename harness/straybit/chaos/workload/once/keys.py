@@ -28,12 +28,13 @@ from straybit.chaos.workload.protocol import on_each, read_each
 from straybit.chaos.workload.recorder import OperationLog, Recorder, describe_error, next_event
 from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError
 from straybit.chaos.workload.stores.store import KeyPath, Store
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import body_of, make_key, text_of, value_of
 
 RETRY_INTERVAL_S = 0.1
 
 
-class UniqueKeys:
+class UniqueKeys(UniqueValues):
     """Keys that are each written once, along one path. `write` and `read` are thread-safe."""
 
     def __init__(self, store: Store, path: KeyPath, clock: WorkloadClock) -> None:
@@ -56,8 +57,6 @@ class UniqueKeys:
         self.readers = path.readers
         """The nodes whose data is awaited before the fault."""
         self.run = store.new_run()
-        self.checksum: str | None = None
-        """What further uploads carry, if the store has a choice."""
         self.acknowledged: list[str] = []
         self.steady: list[str] = []
         """The acknowledged keys that are not from the load."""
@@ -230,6 +229,20 @@ class UniqueKeys:
 
         self.clock.wait_until(read_and_check, timeout_s, every_s=RETRY_INTERVAL_S)
         return holdings
+
+    @property
+    def shows_copies(self) -> bool:
+        """See UniqueValues."""
+        return not self.path.reads_singly
+
+    def kept_keys(self) -> set[str]:
+        """See UniqueValues."""
+        return set(self.so_far().promised)
+
+    def lacked_by(self, node: str) -> set[str]:
+        """See UniqueValues."""
+        reading = self.read_everywhere(TrialStage.INTERLUDE)[node]
+        return {*reading.missing, *reading.unread}
 
     def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
         """Read some keys for a probe, and also return all that was listed.

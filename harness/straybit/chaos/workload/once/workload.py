@@ -37,7 +37,6 @@ from straybit.chaos.workload.protocol import (
 )
 from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.stores.store import Store
-from straybit.chaos.workload.workload_set import WorkloadSet
 
 FAILURES_OF_REPLICA = 2
 FAILURES_OF_SHARD = 10
@@ -48,7 +47,7 @@ class WriteOnce(Workload):
     """Writes a new key through every node, again and again. Faults of data aim at its `keys`."""
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
-        self.keys = UniqueKeys(store, store.path, clock)
+        self.values = self.keys = UniqueKeys(store, store.path, clock)
         super().__init__(store, self.keys.layout, clock)
         self._exposed: Sequence[str] = ()
         self._changes = 1
@@ -330,8 +329,3 @@ class WriteOnce(Workload):
     def has_unread(self) -> bool:
         """See Workload."""
         return self._rounds.archive.has_unread
-
-
-def unique_keys(workloads: WorkloadSet) -> list[UniqueKeys]:
-    """Return the keys of each store, for a fault that aims at them."""
-    return [workload.keys for workload in workloads.of_type(WriteOnce)]

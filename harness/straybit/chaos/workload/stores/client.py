@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 import math
-import threading
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from functools import partial
-from queue import Empty, SimpleQueue
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from straybit.chaos.errors import TargetError
+from straybit.chaos.workload.stores.calls import ClientCalls
 from straybit.chaos.workload.stores.connection import (
     Connection,
     CountedValues,
     Kind,
-    RefusedError,
     UnmetError,
 )
 from straybit.chaos.workload.stores.load import Load
-from straybit.chaos.workload.tap import not_the_tests_own
 
-T = TypeVar("T")
 _Value = bytes | bytearray | memoryview | str | None
-_Result = tuple[Any, BaseException | None]
 
 
 class Client(Protocol):
@@ -57,7 +52,7 @@ def kinds_of(client: Client) -> set[Kind]:
     return kinds
 
 
-def load_of(clients: Iterable[Client]) -> Load | None:
+def load_of(clients: Iterable[object]) -> Load | None:
     """Return the load that these clients ask for. Raises TargetError."""
     rates = [rate for client in clients if (rate := getattr(client, "rate", None)) is not None]
     for rate in rates:
@@ -67,23 +62,19 @@ def load_of(clients: Iterable[Client]) -> Load | None:
 
 
 class ClientConnection(Connection):
-    """Calls a client, and accepts text and None as its values.
-
-    With a `timeout_s`, all calls run on one thread of their own, until one of them hangs.
-    """
+    """Calls a client, and accepts text and None as its values."""
 
     def __init__(self, client: Client, timeout_s: float | None) -> None:
         self._client: Any = client
-        self._timeout_s = timeout_s
-        self._thread: _CallThread | None = None
+        self._calls = ClientCalls(client, timeout_s)
 
     def put(self, key: str, value: bytes) -> None:
         """See Connection."""
-        self._call("write", partial(self._client.write, key, value))
+        self._calls.run("write", partial(self._client.write, key, value))
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
         """See Connection."""
-        return self._call("read", lambda: _as_values(self._client.read(keys)))
+        return self._calls.run("read", lambda: _as_values(self._client.read(keys)))
 
     def get(self, key: str) -> bytes | None:
         """See Connection."""
@@ -91,74 +82,16 @@ class ClientConnection(Connection):
 
     def delete(self, key: str) -> None:
         """See Connection."""
-        self._call("delete", partial(self._client.delete, key))
+        self._calls.run("delete", partial(self._client.delete, key))
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
         """See Connection."""
-        if not self._call("write_if", partial(self._client.write_if, key, value, expected)):
+        if not self._calls.run("write_if", partial(self._client.write_if, key, value, expected)):
             raise UnmetError("write_if did not return True")
 
     def close(self) -> None:
         """See Connection."""
-        if self._thread is not None:
-            self._thread.end()
-            self._thread = None
-
-    def _call(self, method: str, call: Callable[[], T]) -> T:
-        call = not_the_tests_own()(call)
-        if self._timeout_s is None:
-            return call()
-        name = f"{type(self._client).__name__}.{method}"
-        self._thread = self._thread or _CallThread()
-        try:
-            value, error = self._thread.submit(call).get(timeout=self._timeout_s)
-        except Empty:
-            self.close()
-            raise TimeoutError(
-                f"{name} did not return within {self._timeout_s:g} s; "
-                "put a timeout on what it waits for"
-            ) from None
-        if error is not None:
-            raise _with_origin(name, error) from error
-        result: T = value
-        return result
-
-
-class _CallThread:
-    """A thread that makes one call after the other. One that hangs does not keep Python alive."""
-
-    def __init__(self) -> None:
-        self._calls: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
-        threading.Thread(target=self._serve, name="straybit-own-client", daemon=True).start()
-
-    def submit(self, call: Callable[[], object]) -> SimpleQueue[_Result]:
-        """Return a queue that will get the result of the call, or its error."""
-        result: SimpleQueue[_Result] = SimpleQueue()
-
-        def run() -> None:
-            try:
-                result.put((call(), None))
-            except BaseException as error:
-                result.put((None, error))
-
-        self._calls.put(run)
-        return result
-
-    def end(self) -> None:
-        """Let the thread end after its current call."""
-        self._calls.put(None)
-
-    def _serve(self) -> None:
-        for run in iter(self._calls.get, None):
-            run()
-
-
-def _with_origin(method: str, error: BaseException) -> OSError:
-    """Return an error of the same meaning, whose message names the method that raised it."""
-    message = f"{method} raised {type(error).__name__}: {error}"
-    if isinstance(error, RefusedError):
-        return RefusedError(message)
-    return TimeoutError(message) if isinstance(error, TimeoutError) else OSError(message)
+        self._calls.close()
 
 
 def _as_values(result: Mapping[str, _Value] | Iterable[tuple[str, _Value]]) -> dict[str, bytes]:

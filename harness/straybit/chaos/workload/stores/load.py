@@ -5,6 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 MAX_MEGABYTES = 100.0
+MAX_RATE = 1200.0
+"""The most writes a second, for all stores together, unless a rate is fixed."""
+AFTER_FAULT_S = 20.0
+"""The load of a trial ends this long after a fault. A broken cluster would use up its data."""
 
 
 @dataclass(eq=False)
@@ -22,3 +26,7 @@ class Load:
     def is_used_up(self) -> bool:
         """Whether the run has written all the data that it may."""
         return self.written_bytes >= self.max_megabytes * 1e6
+
+    def describe_limit(self) -> str:
+        """Say why a load that is used up has ended."""
+        return f"the load had reached its limit of {self.max_megabytes:g} MB for a run"

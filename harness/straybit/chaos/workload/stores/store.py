@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager
 from dataclasses import KW_ONLY, dataclass, field, replace
 
 from straybit.chaos.history.operations import Operation
+from straybit.chaos.workload.stores.broker import Topics
 from straybit.chaos.workload.stores.connection import Connection, Kind
 from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.stores.pool import Connect, ConnectionPool
@@ -80,6 +81,9 @@ class Store:
     """The kinds that its clients may lack, although they have the method."""
     connect_with_checksum: Callable[[str, str], Connection] | None = None
     """Returns a connection to a node that sends the checksum of a name, if there is a choice."""
+    topics: Topics = field(default_factory=Topics)
+    reads_own_logs: bool = False
+    """Whether a read of a topic's log shows the node's own copy."""
     quota: Quota = field(default_factory=Quota)
     advice: Mapping[Kind, str] = field(default_factory=dict)
     """What the user must check if a path does not work, by its kind of read."""
@@ -110,6 +114,11 @@ class Store:
         """Return some of the nodes as a store of their own."""
         kinds = {node: kinds for node, kinds in self.nodes.items() if node in nodes}
         return replace(self, name=name, nodes=kinds)
+
+    @property
+    def is_broker(self) -> bool:
+        """Whether it has messages instead of keys."""
+        return bool(self.nodes_with(Kind.SEND))
 
     @property
     def has_rotation(self) -> bool:

@@ -17,7 +17,9 @@ from straybit.chaos.workload.once.seeding import seed
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.s3_clients import S3Route
+from straybit.chaos.workload.stores.broker import ChecksumError
 from straybit.chaos.workload.stores.s3_errors import require_success
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import PADDING_BYTES, body_of, value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit_faults.disk.protocol import Needle
@@ -46,6 +48,8 @@ class DataReader:
         """Read the data, and say how that ended."""
         try:
             return RotRead(self.node, self.compare(rotten))
+        except ChecksumError as error:
+            return RotRead(self.node, ReadResult.REJECTED, describe_error(error))
         except Exception as error:
             result = ReadResult.UNANSWERED if isinstance(error, TimeoutError) else ReadResult.FAILED
             return RotRead(self.node, result, describe_error(error))
@@ -108,11 +112,11 @@ def await_write_on_shard(unique: UniqueKeys, node: str) -> None:
         unique.write_until(shows_one, SEED_TIMEOUT_S)
 
 
-def workload_data(written: Sequence[UniqueKeys]) -> StoredData:
+def workload_data(written: Sequence[UniqueValues]) -> StoredData:
     """Return the writes so far. Large objects come first, since small ones may be metadata."""
     data = StoredData()
     for unique in written:
-        keys = list(unique.acknowledged)
+        keys = unique.keys_for_rot()
         has_objects = unique.store.stores_objects
         if has_objects:
             keys.sort(key=lambda key: -len(body_of(key)))
@@ -130,7 +134,7 @@ def workload_data(written: Sequence[UniqueKeys]) -> StoredData:
     return data
 
 
-def why_unreadable(written: Sequence[UniqueKeys], node: str) -> str:
+def why_unreadable(written: Sequence[UniqueValues], node: str) -> str:
     """Return the error of a node that could not be read before the fault, if it was asked."""
     for unique in written:
         reading = unique.so_far().holdings(0, TrialStage.BASELINE).get(node)
@@ -140,7 +144,7 @@ def why_unreadable(written: Sequence[UniqueKeys], node: str) -> str:
 
 
 def _compare_writes(
-    unique: UniqueKeys, node: str, keys: Sequence[str], rotten: bytes
+    unique: UniqueValues, node: str, keys: Sequence[str], rotten: bytes
 ) -> ReadResult:
     reading, listed = unique.probe(node, keys)
     if reading.changed or (rotten and rotten in listed.values()):

@@ -14,6 +14,7 @@ from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRea
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.s3_clients import S3Route
 from straybit.chaos.workload.tap import ClientTap
+from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.targets.compose.disks import stored_data
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
@@ -83,13 +84,14 @@ class VolumeRot(FileDamage):
             self._disks.agent.do(protocol.StopWatching())
             self._disks.agent.do(protocol.CheckPath(self._mounts[self.node], self._pattern))
 
-    def inflict(self, written: Sequence[UniqueKeys]) -> None:
+    def inflict(self, written: Sequence[UniqueValues]) -> None:
         """See FileDamage."""
         rot = self._rot
         if rot.key is None and rot.value is None and rot.offset is None:
             for unique in written:
-                stored_data.await_every_size(unique, self._is_on_disk)
-                stored_data.await_write_on_shard(unique, self._host.node_of(self.node))
+                if isinstance(unique, UniqueKeys):
+                    stored_data.await_every_size(unique, self._is_on_disk)
+                    stored_data.await_write_on_shard(unique, self._host.node_of(self.node))
         for store in self._host.driven:
             if self.node in store.containers:
                 store.flush(self.node)
@@ -185,7 +187,7 @@ class VolumeRot(FileDamage):
             data.readers += [reader for body, reader in downloads if value in body]
         return data
 
-    def _begin_history(self, data: StoredData, written: Sequence[UniqueKeys]) -> RotHistory:
+    def _begin_history(self, data: StoredData, written: Sequence[UniqueValues]) -> RotHistory:
         file = self._file
         hints = self._services.hints
         changes = [
@@ -201,10 +203,15 @@ class VolumeRot(FileDamage):
             checks=(*hints.checks, *hints.notices),
             rotten_text=file.rotten.decode(errors="replace") if is_traced else "",
             other_paths=file.other_paths,
+            is_copy_of_queue=any(map(self._shares_queue, written)),
             why_unchecked=self._why_unchecked({reader.node for reader in data.readers}, written),
         )
 
-    def _why_unchecked(self, readers: set[str], written: Sequence[UniqueKeys]) -> str:
+    def _shares_queue(self, unique: UniqueValues) -> bool:
+        nodes = unique.store.nodes
+        return unique.layout.is_queue and len(nodes) > 1 and self._host.node_of(self.node) in nodes
+
+    def _why_unchecked(self, readers: set[str], written: Sequence[UniqueValues]) -> str:
         """Return why these nodes would not show the damage. A gateway reads from all nodes."""
         names = {self.node, self._host.node_of(self.node)}
         has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())

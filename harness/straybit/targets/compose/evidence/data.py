@@ -9,10 +9,14 @@ from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
-from straybit.chaos.workload.discovery import find_object_store, find_stores
+from straybit.chaos.workload.discovery import (
+    find_object_store,
+    find_stores,
+    survey_broker,
+    survey_store,
+)
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import seed, why_unseen
-from straybit.chaos.workload.once.survey import Survey
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.stores.store import Store
 from straybit.targets.announce import announce
@@ -62,7 +66,7 @@ class ComposeData:
                 announce(f"S3 is not checked for lost objects: {NEEDS_RESET}")
         for driven in self._host.driven:
             store = driven.new_store()
-            Survey(store, store.path, LIVE).conclude()
+            survey_store(store, LIVE)
             self.admit(store)
             self.stores.append(store)
         if clients := command_clients(self._host):
@@ -73,6 +77,11 @@ class ComposeData:
                 self.stores.append(store)
         for store in self.stores:
             announce(store.path.early_loss)
+
+    def retire_topics(self) -> None:
+        """See `Topics.retire`."""
+        for store in self.stores:
+            store.topics.retire()
 
     def _unused_name(self, name: str) -> str:
         """Logs tell stores apart by their names, and a group may be called S3."""
@@ -94,16 +103,33 @@ class ComposeData:
         services = self._host.services
         if not services.hints.reset:
             return True
-        keys = UniqueKeys(store, store.path, LIVE)
-        with suppress(NotReadyError):  # each trial reports that
-            seed(keys, SEED_TIMEOUT_S)
-        services.reset()
-        self._run_traffic()
-        holdings = keys.read_everywhere(TrialStage.BASELINE)
-        if not why_unseen(keys.so_far(), holdings):
+        if not self._is_erased(store):
             return True
         is_repeatable = self._run_traffic() and self._is_as_learned()
         services.reset()
         self._run_traffic()
         self._is_erased_by_reset |= is_repeatable
         return is_repeatable
+
+    def _is_erased(self, store: Store) -> bool:
+        """Write some data, and return whether it is gone after the reset and the traffic."""
+        if store.is_broker:
+            return self._is_topic_erased(store)
+        keys = UniqueKeys(store, store.path, LIVE)
+        with suppress(NotReadyError):  # each trial reports that
+            seed(keys, SEED_TIMEOUT_S)
+        self._host.services.reset()
+        self._run_traffic()
+        holdings = keys.read_everywhere(TrialStage.BASELINE)
+        return bool(why_unseen(keys.so_far(), holdings))
+
+    def _is_topic_erased(self, store: Store) -> bool:
+        topic = survey_broker(store, LIVE)
+        keys = topic.keys_for_rot()
+        self._host.services.reset()
+        self._run_traffic()
+        try:
+            reading, _ = topic.probe(topic.layout.readers[0], keys)
+        except OSError:
+            return True
+        return bool(reading.missing or topic.ledger.awaited.intersection(keys))

@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.files import read_file
@@ -21,11 +22,13 @@ from straybit.chaos.workload.stores.pool import ConnectionPool
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.quoting import gate
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.references import UnresolvedError, resolve
 from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.node_names import node_of
+from straybit.targets.stores.broker import BrokerDriver
 from straybit.targets.stores.catalog import driver_for, replicates_one_log
-from straybit.targets.stores.driver import KINDS, Driver, FollowerError, LoginError
+from straybit.targets.stores.driver import Driver, FollowerError, LoginError, UnsupportedServerError
 from straybit.targets.stores.node import StoreNode, StoreRun
 from straybit.targets.stores.settings import SECRETS, StoreSettings
 
@@ -40,7 +43,6 @@ class DrivenStore:
 
     def __init__(self, services: ComposeServices, name: str, settings: StoreSettings) -> None:
         self.name = name
-        self.settings = settings
         self.is_kept = False
         """Whether its data must stay, because a test has failed."""
         self._services = services
@@ -54,6 +56,7 @@ class DrivenStore:
             if not (replicas := services.replicas_of(service)):
                 raise TargetError(f"stores.{name}: {service} is not running. Start it.")
             self.containers += replicas
+        self.settings = settings.for_nodes(len(self.containers))
         self._sources = {name: services.login_source(name) for name in self.containers}
         self._nodes = {node.name: node for node in map(self._node_in, self.containers)}
         self._run.nodes = list(self._nodes.values())
@@ -74,8 +77,15 @@ class DrivenStore:
             incarnation=lambda: services.incarnations[container],
             hosts=partial(routes.hosts_of, container),
             address_of=address_of,
+            execute=partial(self._execute, container),
             identity=b"\n".join(self._read_identity(container, settings)),
         )
+
+    def _execute(self, container: str, command: str, timeout_s: float) -> str:
+        try:
+            return self._services.shells.run(container, UserCommand("stores", command, timeout_s))
+        except BackendError as error:
+            raise OSError(str(error)) from None
 
     def _settings_in(self, container: str) -> StoreSettings:
         """A replica has the users of its primary, but often not its variables."""
@@ -143,6 +153,8 @@ class DrivenStore:
         if isinstance(error, LoginError):
             names = " and ".join(f"`{name}`" for name in self.settings.login_names)
             return f"{node} rejects the login: {reason}. Check {names} of stores.{self.name}"
+        if isinstance(error, UnsupportedServerError):
+            return f"{node} cannot be tested: {reason}"
         if isinstance(error, FollowerError):
             return f"{node} answers, but {reason}"
         port = self.settings.port_of(service_of(node))
@@ -173,7 +185,9 @@ class DrivenStore:
     def new_store(self) -> Store:
         """Return it as the workloads use it. Its nodes must work."""
         settings = self.settings
-        kinds = KINDS | {Kind.LEADER} if self.has_leader() else KINDS
+        kinds = self._driver.kinds
+        if Kind.SEND in kinds or self.has_leader():  # every topic has one
+            kinds |= {Kind.LEADER}
         advice = f"Check the `nodes` of stores.{self.name}, and that its user may write."
         store = Store(
             self.name,
@@ -183,7 +197,9 @@ class DrivenStore:
             takes_long_values=True,
             replicates_one_log=replicates_one_log(settings.kind),
             load=Load(settings.rate, settings.max_megabytes),
-            advice=dict.fromkeys([Kind.SCAN, Kind.GET], advice),
+            advice=dict.fromkeys([Kind.SCAN, Kind.GET, Kind.RECEIVE], advice),
+            topics=self._run.topics,
+            reads_own_logs=True,
         )
         self._stores.append(store)
         return store
@@ -214,6 +230,9 @@ class DrivenStore:
         for node in self._nodes:
             with closing(self._connect(node, OPERATION_TIMEOUT_S)) as driver:
                 try:
+                    if isinstance(driver, BrokerDriver):  # any node does that for all
+                        driver.remove_data()
+                        return ""
                     driver.require_leader()
                     driver.remove_data()
                 except OSError as error:

@@ -18,7 +18,7 @@ from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import find_conflicts, first_programs, refuse
 from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.stores.driver import LoginError
+from straybit.targets.stores.driver import LoginError, UnsupportedServerError
 
 INSTALL_TIMEOUT_S = 5.0
 """How long a container may take to get a program, which its own command may be installing."""
@@ -61,7 +61,9 @@ def _await_login(store: DrivenStore) -> str:
     def is_decided() -> bool:
         nonlocal errors
         errors = store.try_login()
-        is_rejected = any(isinstance(error, LoginError) for error in errors.values())
+        is_rejected = any(
+            isinstance(error, LoginError | UnsupportedServerError) for error in errors.values()
+        )
         return not errors or (is_rejected and LIVE.now() - began > REJECTION_TIMEOUT_S)
 
     LIVE.wait_until(is_decided, LOGIN_TIMEOUT_S, every_s=LOGIN_INTERVAL_S)

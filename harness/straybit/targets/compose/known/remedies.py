@@ -26,7 +26,7 @@ def explain_history(
         return [store_in(processes.get(service_of(service), ())) for service in services]
 
     findings = TrialFindings(history)
-    harmed = [node for ledger in findings.ledgers for node in ledger.wrong_nodes]
+    harmed = [node for data in findings.data for node in data.wrong_nodes()]
     harmed += findings.crashed
     hit = [service for period in history.periods for service in period.services]
     # Lost objects show at a balancer, which is no store.

@@ -9,6 +9,8 @@ from collections.abc import Collection, Mapping, Sequence
 from msgspec.structs import replace
 
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.workload.stores.broker import QUEUE_KINDS
+from straybit.chaos.workload.stores.connection import Kind
 from straybit.targets.compose.known.facts import RECOVERY_BUDGET_S, DataFiles, FailoverMode
 from straybit.targets.compose.network.seen_flips import as_source, frequent_flips
 from straybit.targets.compose.network.survey import LinkSurvey
@@ -17,6 +19,7 @@ from straybit.targets.compose.node_names import NodeNames
 from straybit.targets.compose.scaffold import templates
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.seen import ROUTINE_S, SeenApplication, SeenCluster
+from straybit.targets.stores.catalog import driver_for
 from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.wire import FieldClass
 
@@ -156,7 +159,8 @@ class SuiteDraft:
             # A leader that still reaches its coordinator stays the leader.
             fault = "Isolate(node)" if failover.lease_s else self._cut_from_peers(cluster)
             outage = {"node": node, "fault": fault, "wait": templates.AWAIT_FAILOVER}
-            self._add(templates.FAILOVER_TEST, cluster, **outage)
+            more = templates.LOG_PROMISES if Kind.READ_LOG in self._kinds_of(cluster) else ""
+            self._add(templates.FAILOVER_TEST, cluster, more=more, **outage)
             self._add_coordinators(cluster, failover)
         else:
             if failover or leader:
@@ -164,8 +168,15 @@ class SuiteDraft:
             fault = self._cut_from_peers(cluster) if has_peers else "Isolate(node)"
             outage = {"node": node, "fault": fault, "wait": f"trial.watch({PARTITION_S})"}
             self._add(templates.PARTITION_TEST, cluster, **outage)
+        if self._kinds_of(cluster) >= QUEUE_KINDS:
+            return
         # Prefer the partition: clients still reach the node, and a balancer repeats no request.
         self._add_mixed(cluster, outage)
+
+    def _kinds_of(self, cluster: SeenCluster) -> frozenset[Kind]:
+        """Return what the driver of a cluster can send."""
+        kind = cluster.store.kind if cluster.store else ""
+        return driver_for(kind).kinds if kind else frozenset()
 
     def _cut_from_peers(self, cluster: SeenCluster) -> str:
         group = self._description.group_of(cluster.services)

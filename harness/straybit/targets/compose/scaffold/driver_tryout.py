@@ -12,7 +12,9 @@ from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.discovery import survey_broker
 from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.values import value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.references import LoginSource, resolve
@@ -150,13 +152,15 @@ class DriverTryout:
             driven.close()
             is_rejected = any(isinstance(error, LoginError) for error in errors.values())
             return TriedStore(settings, driven.explain_login(errors), is_rejected=is_rejected), None
-        return TriedStore(settings), self._cleanup.enter_context(closing(driven))
+        return TriedStore(driven.settings), self._cleanup.enter_context(closing(driven))
 
     # -- data --------------------------------------------------------------------------------------
 
     def _write_and_read(self, driven: DrivenStore) -> str:
         """Return what is wrong. Followers may refuse the writes."""
         store = driven.new_store()
+        if store.is_broker:
+            return self._send_and_receive(store)
         keys = UniqueKeys(store, store.path, LIVE)
 
         def find_problems() -> Iterator[str]:
@@ -172,6 +176,15 @@ class DriverTryout:
 
         problems = await_no_problems(find_problems, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
         return "".join(problems[:1])
+
+    def _send_and_receive(self, store: Store) -> str:
+        try:
+            topic = survey_broker(store, LIVE)
+        except TargetError as error:
+            return str(error)
+        for node in topic.layout.readers:
+            self.shown[container_of(node)] = value_of(topic.acknowledged[-1])
+        return ""
 
 
 def _failover_ports(

@@ -40,6 +40,9 @@ def test_a_failover_loses_nothing{suffix}(cluster):
     with cluster.trial({fault}) as trial:
         {wait}
     trial.expect_recovered()
+{more}"""
+LOG_PROMISES = """\
+    # If your application relies on them, add trial.expect_no_duplicates(), trial.expect_in_order()
 """
 AWAIT_FAILOVER = """\
 trial.expect_available()  # another node takes writes, within the budget `recovered`

@@ -1,0 +1,182 @@
+"""The findings on logs and queues, which the modules in `checkers/messages/` work out."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import cached_property, lru_cache, partial
+
+import msgspec
+
+from straybit.chaos.checkers.availability import has_every_write_failed
+from straybit.chaos.checkers.damage import is_receiver
+from straybit.chaos.checkers.data.lanes import draw_topic
+from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext, Risk
+from straybit.chaos.checkers.ledger import FinishedLog, fault_began_at
+from straybit.chaos.checkers.messages import promises, wording
+from straybit.chaos.checkers.messages.topic import TopicFindings
+from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.errors import InvalidTrial, TrialFailed
+from straybit.chaos.history.operations import StoreLayout
+from straybit.journal.data_checks import DataCheck, PromiseCheck, PromiseVerdict
+from straybit.outcome import Outcome
+
+_CHECKS = {
+    Promise.NO_DUPLICATES: promises.check_no_duplicates,
+    Promise.IN_ORDER: promises.check_order,
+}
+
+
+class MessageFindings(DataFindings):
+    """What became of the messages in each broker."""
+
+    checker = "messages"
+    needs = "a broker in `stores`, or clients with `send` and `receive`"
+    promises = tuple(_CHECKS)
+
+    @property
+    def layouts(self) -> list[StoreLayout]:
+        """See DataFindings."""
+        return self.history.topics
+
+    @cached_property
+    def _topics(self) -> list[TopicFindings]:
+        history = self.history
+        if history.ended is None:
+            return [TopicFindings(layout, history.log) for layout in history.topics]
+        return _finished_topics(FinishedLog(history.ended, history.log, history.topics))
+
+    def _lines(self, describe: Callable[[TopicFindings], Iterable[str]]) -> list[str]:
+        has_others = len(self.layouts) > 1 or bool(self.history.stores)
+        return [
+            f"{topic.layout.name}: {line}" if has_others else line
+            for topic in self._topics
+            for line in describe(topic)
+        ]
+
+    # -- harm --------------------------------------------------------------------------------------
+
+    @cached_property
+    def harm(self) -> list[str]:
+        """See DataFindings."""
+        return self._lines(partial(wording.describe_harm, fault_at=fault_began_at(self.history)))
+
+    def find_risks(self) -> Iterator[Risk]:
+        """See DataFindings."""
+        for topic in self._topics:
+            for key in topic.lost - topic.changed:
+                is_old = topic.sent[key].completed < topic.layout.first_event
+                yield Risk.LOST_OLD_DATA if is_old else Risk.LOST_WRITES
+            if topic.conflicts:
+                yield Risk.LOST_WRITES
+            if topic.strays:
+                yield Risk.WRONG_DATA
+
+    def wrong_nodes(self) -> list[str]:
+        """See DataFindings."""
+        return [node for topic in self._topics for node in topic.wrong_nodes]
+
+    def count_copies(self) -> int:
+        """See DataFindings."""
+        return max(
+            len(topic.copies) if topic.layout.reads_own_copies else bool(topic.intact)
+            for topic in self._topics
+        )
+
+    @property
+    def unread(self) -> list[str]:
+        """See DataFindings."""
+        return self._lines(wording.describe_unread)
+
+    @property
+    def doubt(self) -> str:
+        """See DataFindings."""
+        fault_at = fault_began_at(self.history)
+        for topic in self._topics if self.history.periods else ():
+            if topic.layout.last_audit and not promises.has_met_fault(topic, fault_at):
+                return f"{topic.layout.name} acknowledged no message during or after the fault"
+        return ""
+
+    def describe_unreadable(self) -> Iterator[str]:
+        """See DataFindings."""
+        for topic in self._topics:
+            for node, error in topic.unreadable.items():
+                yield f"{node} cannot be read: {error}"
+
+    def describe_unseen_returns(self) -> Iterable[str]:
+        """See DataFindings. A node may refuse to read a damaged file."""
+        return () if self.history.away or self.history.rot else self.describe_unreadable()
+
+    def read_times(self) -> Iterator[float]:
+        """See DataFindings."""
+        for topic in self._topics:
+            yield from (one.began for one in filter(None, [*topic.pages, topic.backlog]))
+
+    def describe_escapes(self) -> Iterator[str]:
+        """See DataFindings."""
+        for topic in self._topics:
+            has_reached_client = topic.dropped or not topic.delivered.isdisjoint(topic.strays)
+            is_local = all(is_receiver(self.history, node) for node in topic.wrong_nodes)
+            if has_reached_client or not is_local:
+                yield f"the damage did not stay with its receiver: {self.harm[0]}"
+
+    # -- what was checked --------------------------------------------------------------------------
+
+    def describe(self) -> tuple[list[str], list[str]]:
+        """See DataFindings."""
+        problems = [*self.harm, *self.unread]
+        remarks = [] if problems else self._lines(lambda topic: [wording.describe_intact(topic)])
+        for topic in self._topics:
+            layout = topic.layout
+            remarks += filter(None, [layout.why_stopped, layout.why_light])
+            if layout.swept:
+                remarks.append(f"{layout.swept:,} messages of earlier rounds are intact, too")
+            remarks += [f"{node} was not read: {why}" for node, why in _not_read(topic).items()]
+        return problems, remarks
+
+    def find_gaps(self) -> dict[str, str]:
+        """See DataFindings."""
+        gaps = {}
+        for topic in self._topics:
+            if topic.layout.why_stopped:
+                gaps["further messages"] = topic.layout.why_stopped
+            if topic.layout.why_light:
+                gaps["a full load"] = topic.layout.why_light
+            gaps |= {f"reads through {node}": why for node, why in _not_read(topic).items()}
+        return gaps
+
+    def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
+        """See DataFindings."""
+        topics = self._topics
+        lanes = [lane for topic in topics for lane in draw_topic(topic, zero=context.zero)]
+        writes = (StoreLog(topic.layout, topic.sends) for topic in topics)
+        was_outage = any(has_every_write_failed(self.history, log) for log in writes)
+        has_verdict = context.outcome not in (None, Outcome.INVALID)
+        return msgspec.structs.replace(
+            check,
+            intact=check.intact + sum(len(topic.intact) for topic in topics),
+            lanes=(*check.lanes, *lanes),
+            was_outage=check.was_outage or was_outage,
+            promises=tuple(map(self._check, _CHECKS)) if has_verdict else (),
+        )
+
+    # -- promises ----------------------------------------------------------------------------------
+
+    def _check(self, promise: Promise) -> PromiseCheck:
+        return _CHECKS[promise](self._topics, fault_began_at(self.history))
+
+    def require(self, promise: Promise) -> None:
+        """See DataFindings."""
+        check = self._check(promise)
+        if check.verdict is PromiseVerdict.BROKEN:
+            raise TrialFailed(f"The promise of {check.name} was broken {check.reason}")
+        if check.verdict is PromiseVerdict.UNCHECKED:
+            raise InvalidTrial(str(check))
+
+
+@lru_cache(maxsize=1)
+def _finished_topics(history: FinishedLog) -> list[TopicFindings]:
+    return [TopicFindings(layout, history.log) for layout in history.stores]
+
+
+def _not_read(topic: TopicFindings) -> dict[str, str]:
+    return dict.fromkeys(topic.layout.left_down, "it was left down") | topic.unreadable

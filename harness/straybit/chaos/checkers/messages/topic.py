@@ -1,0 +1,214 @@
+"""What became of the messages of one topic. Everything here takes linear time.
+
+Only an acknowledged message is owed. One whose send has failed may arrive or not.
+Consumers may get a message late, several times and in any order.
+A message is lost only if the broker itself has said that nothing more will come.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+
+from straybit.chaos.history.operations import (
+    AskBacklog,
+    LoggedMessage,
+    Operation,
+    Origin,
+    ReadLog,
+    Receive,
+    Send,
+    StoreLayout,
+)
+
+Place = tuple[int, int]
+"""A partition and an offset."""
+
+
+class TopicFindings:
+    """The operations on one topic, and the harm that they show."""
+
+    def __init__(self, layout: StoreLayout, log: Iterable[Operation]) -> None:
+        self.layout = layout
+        by_request: dict[type, list[Operation]] = defaultdict(list)
+        for operation in log:
+            if operation.origin is Origin.WORKLOAD and operation.store == layout.name:
+                by_request[type(operation.request)].append(operation)
+        self.sends = by_request[Send]
+        self.deliveries = by_request[Receive]
+        self.pages = by_request[ReadLog]
+        self._questions = by_request[AskBacklog]
+
+    # -- what was sent and read --------------------------------------------------------------------
+
+    @cached_property
+    def sent(self) -> dict[str, Operation]:
+        """The send of each key, even if it has failed or is still open."""
+        return {message.key: send for send in self.sends for message in send.messages}
+
+    def _due(self) -> Iterator[tuple[Send, Sequence[LoggedMessage]]]:
+        for send in self.sends:
+            if send.is_ok and send.completed < (self.layout.last_audit or 0):
+                assert isinstance(send.request, Send)
+                yield send.request, send.messages
+
+    @cached_property
+    def owed(self) -> dict[str, LoggedMessage]:
+        """The messages that were acknowledged before the audit, by key."""
+        batches = (messages for request, messages in self._due() if not request.was_read)
+        return {message.key: message for messages in batches for message in messages}
+
+    @cached_property
+    def delivered(self) -> set[str]:
+        """What some consumer has got."""
+        return {message.key for delivery in self.deliveries for message in delivery.messages}
+
+    def _in_audit(self, operations: Iterable[Operation]) -> list[Operation]:
+        began = self.layout.last_audit or math.inf
+        return [one for one in operations if one.invoked > began and one.completed]
+
+    @cached_property
+    def _readings(self) -> dict[str, list[Operation]]:
+        """The pages of the audit's last reading through each node."""
+        by_node: dict[str, list[Operation]] = {}
+        for page in self._in_audit(self.pages):
+            if page.node not in by_node or by_node[page.node][0].request != page.request:
+                by_node[page.node] = []
+            by_node[page.node].append(page)
+        return dict(sorted(by_node.items()))
+
+    @cached_property
+    def copies(self) -> dict[str, list[LoggedMessage]]:
+        """The log through each node that could be read to its end."""
+        return {
+            node: [message for page in pages for message in page.messages]
+            for node, pages in self._readings.items()
+            if pages[-1].is_end
+        }
+
+    @property
+    def unreadable(self) -> dict[str, str]:
+        """The error of each other node that the audit has asked."""
+        return {
+            node: pages[-1].error or "its end was not reached"
+            for node, pages in self._readings.items()
+            if node not in self.copies
+        }
+
+    @property
+    def backlog(self) -> Operation | None:
+        """The audit's last question whether anything is left for the consumers."""
+        return next(reversed(self._in_audit(self._questions)), None)
+
+    @cached_property
+    def sightings(self) -> dict[LoggedMessage, Operation]:
+        """The first operation that has shown each value at each offset."""
+        first: dict[LoggedMessage, Operation] = {}
+        for operation in (*self.sends, *self.deliveries, *self.pages):
+            for message in operation.messages:
+                first.setdefault(message, operation)
+        return first
+
+    def placed(self) -> Iterator[tuple[Place, LoggedMessage]]:
+        """Yield those of the `sightings` that have an offset, and were sent."""
+        for message in self.sightings:
+            if message.offset is not None and message.key in self.sent:
+                yield (message.partition, message.offset), message
+
+    # -- harm --------------------------------------------------------------------------------------
+
+    @cached_property
+    def strays(self) -> dict[str, list[Operation]]:
+        """The operations that have returned each value that nobody sent."""
+        strays = defaultdict(list)
+        for operation in (*self.deliveries, *self.pages):
+            for message in operation.messages:
+                if message.key not in self.sent:
+                    strays[message.key].append(operation)
+        return dict(strays)
+
+    @cached_property
+    def conflicts(self) -> dict[Place, tuple[LoggedMessage, LoggedMessage]]:
+        """Two values for each offset that has had several."""
+        first: dict[Place, LoggedMessage] = {}
+        conflicts = {}
+        for place, message in self.placed():
+            if first.setdefault(place, message) != message:
+                conflicts[place] = first[place], message
+        return conflicts
+
+    @cached_property
+    def changed(self) -> set[str]:
+        """The keys in whose place a stray has appeared. They do not also count as missing."""
+        strays = (one for one in self.sightings if one.key in self.strays)
+        places = {(one.partition, one.offset) for one in strays if one.offset is not None}
+        return {key for key, one in self.owed.items() if (one.partition, one.offset) in places}
+
+    @cached_property
+    def missing(self) -> dict[str, set[str]]:
+        """The owed keys that each copy lacks, if it lacks any."""
+        by_node = {}
+        for node, messages in self.copies.items():
+            if keys := self.owed.keys() - {one.key for one in messages} - self.changed:
+                by_node[node] = keys
+        return by_node
+
+    @cached_property
+    def gone(self) -> set[str]:
+        """The owed keys that no copy has."""
+        if not self.copies or self.missing.keys() != self.copies.keys():
+            return set()
+        return set.intersection(*self.missing.values())
+
+    @cached_property
+    def undelivered(self) -> set[str]:
+        """The owed keys that no consumer has got, unless other harm explains that."""
+        batches = (messages for request, messages in self._due() if not request.was_delivered)
+        keys = {message.key for messages in batches for message in messages}
+        keys -= self.delivered | self.gone | self.changed
+        if self.layout.is_queue and len(keys) <= len(self.strays):
+            return set()
+        return keys
+
+    @property
+    def dropped(self) -> set[str]:
+        """The `undelivered` keys, if the broker says that it has nothing left."""
+        return self.undelivered if self.backlog and self.backlog.is_end else set()
+
+    @cached_property
+    def lost(self) -> set[str]:
+        """All owed keys that have come to harm."""
+        return self.dropped.union(self.changed, *self.missing.values())
+
+    @property
+    def intact(self) -> set[str]:
+        """The owed keys that consumers have got, and that each copy of a log still has."""
+        if not (self.copies or self.layout.is_queue):
+            return set()
+        return (self.owed.keys() & self.delivered) - self.lost
+
+    @property
+    def wrong_nodes(self) -> list[str]:
+        """The nodes through which harm has shown."""
+        nodes = {one.node for operations in self.strays.values() for one in operations}
+        nodes.update(self.missing, (self.sent[key].node for key in self.dropped))
+        nodes.update(self.sightings[later].node for _, later in self.conflicts.values())
+        return sorted(nodes)
+
+    def may_catch_up(self, node: str) -> bool:
+        """Return whether a copy may still get something that it lacks.
+
+        That is ruled out if no copy has it, and this one goes on with later messages.
+        """
+        latest: dict[int, int] = defaultdict(int)
+        for message in self.copies[node]:
+            if send := self.sent.get(message.key):
+                latest[message.partition] = max(latest[message.partition], send.invoked)
+        for key in self.missing[node]:
+            message = self.owed[key]
+            is_passed = self.sent[key].completed < latest[message.partition]
+            if not (key in self.gone and is_passed and message.offset is not None):
+                return True
+        return False

@@ -1,0 +1,1 @@
+"""The workload for brokers: producers send unique values, and consumers acknowledge them."""

@@ -1,0 +1,106 @@
+"""Drain a topic after a recovery, and read each copy of its log.
+
+Theory of operation.
+Silence does not show that nothing more will come, and neither does a marker: a broker may deliver
+an earlier message much later. So the audit ends early only once it has seen all that is owed.
+Otherwise it uses up its budget, closes the consumers, and asks the broker what is left.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.chaos.checkers.messages.topic import TopicFindings
+from straybit.chaos.checkers.readings import USUAL_LAG_S
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.messages.topic import LogReading, Topic
+from straybit.chaos.workload.messages.traffic import Consumers
+from straybit.chaos.workload.protocol import Audit, Owed
+from straybit.chaos.workload.recorder import next_event
+
+SWEEP_ATTEMPTS = 3
+
+
+class TopicAudit:
+    """One audit. It owes what was acknowledged before it began."""
+
+    def __init__(self, topic: Topic, consumers: Consumers, audit: Audit) -> None:
+        self._topic = topic
+        self._consumers = consumers
+        self._audit = audit
+        layout = topic.layout
+        keepers = () if layout.is_queue else layout.readers
+        layout.left_down = tuple(node for node in keepers if node in audit.down)
+        layout.last_audit = next_event()
+        if audit.goes_on:
+            layout.owed_until = layout.last_audit
+        self._unfinished = {
+            node: topic.new_reading(node, TrialStage.RECOVERY)
+            for node in keepers
+            if node not in audit.down
+        }
+        consumers.is_draining = True
+        consumers.start()
+        self._await_deliveries()
+
+    def _await_deliveries(self) -> None:
+        """Give the consumers a moment for what is on its way, which is no part of a recovery."""
+        awaited = self._topic.ledger.awaited
+        keys = set(awaited)
+        self._topic.clock.wait_until(lambda: awaited.isdisjoint(keys), USUAL_LAG_S, every_s=0.02)
+
+    def read(self) -> Owed:
+        """Go on reading each copy that has not shown all that it owes."""
+        topic = self._topic
+        topic.read_each(self._unfinished.values())
+        findings = topic.findings()
+        behind = list(filter(findings.may_catch_up, findings.missing))
+        self._unfinished = {
+            node: self._unfinished[node] for node in (*findings.missing, *findings.unreadable)
+        }
+        is_pending = bool(behind or findings.unreadable or findings.undelivered)
+        return Owed(lag=list(self._describe_lag(findings)), is_pending=is_pending)
+
+    def conclude(self) -> Owed:
+        """Read a last time. The producers must rest."""
+        topic = self._topic
+        for node in self._unfinished:  # it may have repaired what lies behind the reading
+            self._unfinished[node] = topic.new_reading(node, TrialStage.RECOVERY)
+        self.read()
+        if topic.findings().undelivered:
+            self._await_deliveries()
+            self._consumers.stop()
+            # A node that was left down may have the rest of a queue.
+            topic.ask_for_backlog(() if self._audit.down else topic.layout.writers)
+            if self._audit.goes_on:
+                self._consumers.start()
+        return Owed(lag=list(self._describe_lag(topic.findings())))
+
+    def _describe_lag(self, findings: TopicFindings) -> Iterator[str]:
+        """A copy may always lack the newest messages."""
+        for node, keys in findings.missing.items():
+            if any(findings.sent[key].ended < self._audit.since for key in keys):
+                yield f"{node} had not caught up"
+        for node, error in findings.unreadable.items():
+            yield f"{node} cannot be read: {error}"
+        if findings.undelivered:
+            yield "the consumers had not caught up"
+
+
+def sweep(topic: Topic) -> None:
+    """Read the whole log for the last round of a storm, and owe again what some copy lacks."""
+    ledger = topic.ledger
+    suspects = {}
+    for node in topic.layout.readers:
+        reading = LogReading(node, TrialStage.BASELINE)
+        for _ in range(SWEEP_ATTEMPTS):
+            if not topic.read_each([reading]):
+                break
+        with ledger.lock:
+            for key, send in ledger.settled.items():
+                if send.is_ok and key not in reading.keys:
+                    suspects[send.key] = send
+    with ledger.lock:
+        for key in suspects.keys() & ledger.settled.keys():
+            ledger.reopen(suspects[key], was_read=False)
+        topic.layout.swept = sum(send.is_ok for send in ledger.settled.values())

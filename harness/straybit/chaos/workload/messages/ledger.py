@@ -1,0 +1,122 @@
+"""The log of one topic's operations, and the messages that earlier trials and rounds have settled.
+
+A broker may show those again at any time. They are left out of the log, unless they have moved.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Iterable
+
+import msgspec
+
+from straybit.chaos.history.operations import LoggedMessage, Operation, Receive, Send
+from straybit.chaos.workload.recorder import OperationLog
+from straybit.chaos.workload.stores.broker import Message, Position, Topics
+from straybit.chaos.workload.values import key_of_message, split_key
+from straybit.quoting import gate
+
+MAX_QUOTED_BYTES = 40
+
+
+class MessageLedger:
+    """Hold `lock` from a call of `unsettled` until its result is in the `log`."""
+
+    def __init__(self, topics: Topics) -> None:
+        self.log = OperationLog()
+        self.lock = threading.RLock()
+        self.settled: dict[str, Operation] = {}
+        """The send of each key that an earlier round of a storm has judged."""
+        self.awaited: set[str] = set()
+        """The acknowledged keys that no consumer has got."""
+        self._delivered: set[str] = set()
+        self._strays = topics.strays
+        self._earlier_runs = frozenset(topics.runs)
+        self._earlier_strays = frozenset(topics.strays)
+
+    def name(self, messages: Iterable[Message]) -> list[LoggedMessage]:
+        """Return the messages as the log has them, apart from those of earlier trials."""
+        named = []
+        for value, position in messages:
+            key = key_of_message(value)
+            if key is None and value not in self._earlier_strays:
+                self._strays.add(value)
+                named.append(at_position(_quote(value), position))
+            elif key is not None and split_key(key)[0] not in self._earlier_runs:
+                named.append(at_position(sys.intern(key), position))
+        return named
+
+    def unsettled(self, messages: Iterable[LoggedMessage]) -> list[LoggedMessage]:
+        """Return those that this round has to judge."""
+        own = []
+        for message in messages:
+            send = self.settled.get(message.key)
+            if send is not None and _has_moved(message, send):
+                self.reopen(send, was_read=True)
+            if message.key not in self.settled:
+                own.append(message)
+        return own
+
+    def note_acknowledged(self, keys: Iterable[str]) -> None:
+        """Await these keys. A delivery may come before the acknowledgement."""
+        with self.lock:
+            self.awaited.update(key for key in keys if key not in self._delivered)
+
+    def note_delivered(self, messages: Iterable[LoggedMessage]) -> None:
+        """Await these no longer."""
+        with self.lock:
+            for message in messages:
+                self._delivered.add(message.key)
+                self.awaited.discard(message.key)
+
+    def reopen(self, send: Operation, *, was_read: bool) -> None:
+        """Put a settled send back into the log."""
+        with self.lock:
+            request = Send(send.key, was_delivered=True, was_read=was_read)
+            self.log.add(msgspec.structs.replace(send, request=request))
+            for message in send.messages:
+                del self.settled[message.key]
+
+    def settle_until(self, event: int) -> None:
+        """Take the sends that ended before an event out of the log, with all that refers to them.
+
+        One stays if some of its messages are still awaited. No read may be in progress.
+        """
+        with self.lock:
+            operations = self.log.operations()
+            for send in operations:
+                if isinstance(send.request, Send) and 0 < send.completed < event:
+                    self._settle(send)
+            for delivery in operations:
+                if isinstance(delivery.request, Receive) and delivery.messages:
+                    rest = tuple(one for one in delivery.messages if one.key not in self.settled)
+                    self.log.add(msgspec.structs.replace(delivery, messages=rest))
+            self.log.retain(self._is_open)
+
+    def _settle(self, send: Operation) -> None:
+        keys = [message.key for message in send.messages]
+        if self.awaited.isdisjoint(keys):
+            self.settled.update(dict.fromkeys(keys, send))
+            self._delivered.difference_update(keys)
+
+    def _is_open(self, operation: Operation) -> bool:
+        if isinstance(operation.request, Send):
+            return operation.key not in self.settled
+        return isinstance(operation.request, Receive) and bool(operation.messages)
+
+
+def at_position(key: str, position: Position | None) -> LoggedMessage:
+    """Return a message for the log."""
+    return LoggedMessage(key) if position is None else LoggedMessage(key, *position)
+
+
+def _has_moved(message: LoggedMessage, send: Operation) -> bool:
+    """The keys of a batch have consecutive numbers."""
+    acknowledged = send.messages[split_key(message.key)[1] - split_key(send.key)[1]]
+    return None not in (acknowledged.offset, message.offset) and acknowledged != message
+
+
+def _quote(value: bytes) -> str:
+    text = gate.mask(value.decode(errors="backslashreplace"))
+    return repr(text[:MAX_QUOTED_BYTES] + ("..." if len(text) > MAX_QUOTED_BYTES else ""))

@@ -1,0 +1,282 @@
+"""Send, receive and read the messages of one topic. The log gets every answer."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field, replace
+
+from straybit.chaos.checkers.messages.topic import TopicFindings
+from straybit.chaos.checkers.readings import Reading, StoreLog
+from straybit.chaos.history.operations import (
+    AskBacklog,
+    LoggedMessage,
+    Operation,
+    Origin,
+    ReadLog,
+    Receive,
+    Send,
+    StoreLayout,
+    TrialStage,
+)
+from straybit.chaos.workload.kind_probe import Attempt
+from straybit.chaos.workload.messages.ledger import MessageLedger, at_position
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.protocol import on_each
+from straybit.chaos.workload.recorder import Recorder, describe_error, next_event
+from straybit.chaos.workload.stores.broker import BrokerConnection
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.unique_values import UniqueValues
+from straybit.chaos.workload.values import digits_of, make_key, message_of
+
+SEND_TIMEOUT_S = 3.0
+"""The limit under a load. A send that hangs for longer would hide a failover."""
+MAX_EMPTY_PAGES = 3
+MESSAGES_FOR_ROT = 10
+PROBE_S = 2.0
+"""How long a probe of a queue waits for its messages."""
+
+
+class NoCopyError(OSError):
+    """A node is not among those that keep the topic."""
+
+
+@dataclass
+class LogReading:
+    """How far the log has been read through a node, and the `keys` that it has shown."""
+
+    node: str
+    stage: TrialStage
+    offsets: dict[int, int] = field(default_factory=dict)
+    keys: set[str] = field(default_factory=set)
+    began: int = field(default_factory=next_event)
+
+
+class Topic(UniqueValues):
+    """The test's topic in one broker, during one trial or storm. Thread-safe."""
+
+    def __init__(self, store: Store, clock: WorkloadClock) -> None:
+        self.store = store
+        self.clock = clock
+        self.name = store.topics.current or ""
+        self.layout = StoreLayout(
+            name=store.name,
+            writers=store.nodes_with(Kind.SEND),
+            readers=store.nodes_with(Kind.READ_LOG) or store.nodes_with(Kind.RECEIVE),
+            is_queue=not store.nodes_with(Kind.READ_LOG),
+            first_event=next_event(),
+        )
+        self.layout.reads_own_copies = store.reads_own_logs and not self.layout.is_queue
+        self.ledger = MessageLedger(store.topics)
+        self.run = store.new_run()
+        self.acknowledged = []
+        self.accepting: set[str] = set()
+        """The nodes whose last send was acknowledged."""
+        self.message_count = 0
+        self._recorder = Recorder(self.ledger.log, clock.now, Origin.WORKLOAD, store=store.name)
+
+    def operations(self) -> list[Operation]:
+        """See UniqueValues."""
+        with self.ledger.lock:
+            return self.ledger.log.operations()
+
+    def so_far(self) -> StoreLog:
+        """See UniqueValues."""
+        return StoreLog(self.layout, self.operations())
+
+    def findings(self) -> TopicFindings:
+        """Return what the checker says about the log so far."""
+        return TopicFindings(self.layout, self.operations())
+
+    @contextmanager
+    def _connection(self, node: str, timeout_s: float | None = None) -> Iterator[BrokerConnection]:
+        with self.store.connection(node, timeout_s) as connection:
+            assert isinstance(connection, BrokerConnection)
+            yield connection
+
+    # -- producers ---------------------------------------------------------------------------------
+
+    def create(self, node: str) -> None:
+        """Create it, or do so again after a restart has removed it. Raises the client's errors."""
+        with self._connection(node) as connection:
+            if self.store.topics.current:
+                connection.create_topic(self.store.topics.current)
+            self.name = self.store.topics.ensure(connection)
+
+    def write(self, node: str, stage: TrialStage = TrialStage.FAULT, *, count: int = 1) -> Attempt:
+        """Send new messages through a node, in as few requests as possible, until one fails."""
+        recorder = replace(self._recorder, node=node, stage=stage)
+        is_hurried = self.store.load is not None and stage is TrialStage.FAULT
+        try:
+            with self._connection(node, SEND_TIMEOUT_S if is_hurried else None) as connection:
+                for left in range(count, 0, -connection.max_batch):
+                    keys = self._new_keys(min(left, connection.max_batch))
+                    self._send(recorder, connection, keys)
+        except Exception as error:
+            self.accepting.discard(node)
+            return Attempt(node, describe_error(error))
+        self.accepting.add(node)
+        return Attempt(node)
+
+    def write_through(
+        self, nodes: Sequence[str], stage: TrialStage = TrialStage.FAULT
+    ) -> list[Attempt]:
+        """Send one message through each of these nodes, all at once."""
+        return on_each(lambda node: self.write(node, stage), nodes, self.clock)
+
+    def _new_keys(self, count: int) -> list[str]:
+        with self.ledger.lock:
+            run, first = self.run, self.message_count
+            self.message_count += count
+            self.store.topics.runs.add(digits_of(run))
+        return [sys.intern(make_key(run, number)) for number in range(first, first + count)]
+
+    def _send(self, recorder: Recorder, connection: BrokerConnection, keys: Sequence[str]) -> None:
+        def send() -> tuple[list[LoggedMessage], bool]:
+            positions = connection.send(self.name, list(map(message_of, keys)))
+            messages = [at_position(*pair) for pair in zip(keys, positions, strict=True)]
+            self.ledger.note_acknowledged(keys)
+            return messages, False
+
+        recorder.exchange(Send(keys[0]), send, sent=list(map(LoggedMessage, keys)))
+        self.acknowledged.extend(keys)
+
+    # -- consumers ---------------------------------------------------------------------------------
+
+    def new_consumer(self, node: str) -> BrokerConnection:
+        """Return a connection for `consume`, which the caller closes."""
+        connection = self.store.connect(node, self.store.timeout_s)
+        assert isinstance(connection, BrokerConnection)
+        return connection
+
+    def consume(self, node: str, consumer: BrokerConnection) -> int:
+        """Receive, log and acknowledge, in this order. Return the count, and raise any error."""
+        recorder = replace(self._recorder, node=node)
+        try:
+            received = consumer.receive(self.name)
+            named = self.ledger.name(received)
+            with self.ledger.lock:
+                if messages := self.ledger.unsettled(named):
+                    recorder.exchange(Receive(), lambda: (messages, False))
+                    self.ledger.note_delivered(messages)
+            if received:
+                consumer.acknowledge(self.name)
+        except Exception as error:
+            recorder.fail(Receive(), error)
+            raise
+        return len(received)
+
+    def ask_for_backlog(self, nodes: Sequence[str]) -> None:
+        """Log the answer of the first of these nodes that gives one."""
+        for node in nodes:
+            with suppress(Exception):  # the log has it
+                self._ask_for_backlog(node)
+                return
+
+    def _ask_for_backlog(self, node: str) -> None:
+        recorder = replace(self._recorder, node=node, stage=TrialStage.RECOVERY)
+        with self._connection(node) as connection:
+            recorder.exchange(AskBacklog(), lambda: ((), connection.is_drained(self.name)))
+
+    # -- the log -----------------------------------------------------------------------------------
+
+    def read_on(self, reading: LogReading) -> None:
+        """Continue a reading to the end of the log. Raises the client's errors."""
+        recorder = replace(self._recorder, node=reading.node, stage=reading.stage)
+        empty_pages = 0
+
+        def read_page() -> tuple[list[LoggedMessage], bool]:
+            nonlocal empty_pages
+            start = dict(reading.offsets)
+            if (page := connection.read_log(self.name, start)) is None:
+                raise NoCopyError("it has no copy of the topic")
+            for partition, offset in filter(None, (one.position for one in page.messages)):
+                reading.offsets[partition] = max(reading.offsets.get(partition, 0), offset + 1)
+            empty_pages = empty_pages + 1 if reading.offsets == start else 0
+            if empty_pages >= MAX_EMPTY_PAGES and not page.is_last:
+                raise OSError("the log goes on, but the node returns no more of it")
+            named = self.ledger.name(page.messages)
+            reading.keys.update(message.key for message in named)
+            with self.ledger.lock:
+                return self.ledger.unsettled(named), page.is_last
+
+        with self._connection(reading.node) as connection:
+            while not recorder.exchange(ReadLog(reading.began), read_page).is_end:
+                pass
+
+    def read_each(self, readings: Collection[LogReading]) -> dict[str, Exception]:
+        """Continue all these readings at once, and return the errors by node."""
+        errors = {}
+
+        def read(reading: LogReading) -> None:
+            try:
+                self.read_on(reading)
+            except Exception as error:
+                errors[reading.node] = error
+
+        on_each(read, list(readings), self.clock)
+        return errors
+
+    def new_reading(self, node: str, stage: TrialStage) -> LogReading:
+        """Return one from the start of the log. In a storm, it skips what is settled."""
+        reading = LogReading(node, stage)
+        for send in self.findings().sends if self.ledger.settled else ():
+            for message in send.messages:
+                if message.offset is not None:
+                    lowest = reading.offsets.get(message.partition, message.offset)
+                    reading.offsets[message.partition] = min(lowest, message.offset)
+        return reading
+
+    # -- for faults that aim at the data -----------------------------------------------------------
+
+    @property
+    def shows_copies(self) -> bool:
+        """See UniqueValues."""
+        return self.layout.reads_own_copies
+
+    def kept_keys(self) -> set[str]:
+        """See UniqueValues."""
+        return set() if self.layout.is_queue else set(self.acknowledged)
+
+    def lacked_by(self, node: str) -> set[str]:
+        """See UniqueValues."""
+        keys = self.kept_keys()
+        reading = self.new_reading(node, TrialStage.INTERLUDE)
+        self.read_each([reading])
+        return keys - reading.keys
+
+    def keys_for_rot(self) -> list[str]:
+        """See UniqueValues. In a queue, they are new ones, which no consumer has fetched."""
+        if not self.layout.is_queue:
+            return list(self.acknowledged)
+        count = len(self.acknowledged)
+        for node in sorted(self.accepting)[:1]:
+            self.write(node, count=MESSAGES_FOR_ROT)
+        return self.acknowledged[count:]
+
+    def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
+        """See UniqueValues. That consumes a queue, whose losses are left to the audit."""
+        began, since = self.clock.now(), next_event()
+        missing: Collection[str] = ()
+        if self.layout.is_queue:
+            self._consume_until(node, keys)
+        else:
+            reading = self.new_reading(node, TrialStage.INTERLUDE)
+            self.read_on(reading)
+            missing = [key for key in keys if key not in reading.keys]
+        changed = [
+            value
+            for value, operations in self.findings().strays.items()
+            if any(one.node == node and one.invoked > since for one in operations)
+        ]
+        return Reading(node, began, self.clock.now(), tuple(missing), tuple(changed)), {}
+
+    def _consume_until(self, node: str, keys: Collection[str]) -> None:
+        def has_all() -> bool:
+            self.consume(node, consumer)
+            return self.ledger.awaited.isdisjoint(keys)
+
+        with closing(self.new_consumer(node)) as consumer:
+            self.clock.wait_until(has_all, PROBE_S, every_s=0.01)

@@ -1,0 +1,143 @@
+"""The producers and the consumers of a topic. Each node has one of both."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from functools import partial
+
+from straybit.chaos.workload.messages.topic import Topic
+from straybit.chaos.workload.pacer import Pacer
+from straybit.chaos.workload.protocol import MAX_WRITES, Conditions
+from straybit.chaos.workload.stores.broker import BrokerConnection
+from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE
+
+SEND_INTERVAL_S = 0.1
+MAX_BATCH_S = 0.3
+"""After a slow send, the next one makes up for at most this much time."""
+MESSAGE_BYTES = 200
+"""What a message counts towards `max_megabytes`, with the broker's headers and its delivery."""
+STORM_SHARE = 0.85
+"""A storm plans with this part of the data that it may write, since its last round ends late."""
+RESERVE = 500
+LIGHT_RESERVE = 10
+"""How far the consumers of a queue stay behind, with and without a load."""
+POLL_PAUSE_S = 0.02
+RETRY_PAUSE_S = 0.3
+
+
+class Producers:
+    """Send until the pacer is closed. A node whose last send has failed gets single messages.
+
+    `is_within_limits` gets the number of writes so far.
+    """
+
+    def __init__(
+        self, topic: Topic, conditions: Conditions, is_within_limits: Callable[[int], bool]
+    ) -> None:
+        self.write_count = 0
+        self._topic = topic
+        self._conditions = conditions
+        self._is_within_limits = is_within_limits
+        self._interval_s = SEND_INTERVAL_S * conditions.slow_motion
+        self._rate = self._choose_rate()
+        self._sent_at: dict[str, float] = {}
+        self._rests_from = math.inf
+        self._is_held = False
+
+    def _choose_rate(self) -> float:
+        load, conditions = self._topic.store.load, self._conditions
+        if load is None:
+            return 0.0
+        if load.rate is not None:
+            return load.rate
+        rate = MAX_RATE / (conditions.store_count * conditions.slow_motion)
+        if not conditions.storm_s:
+            return rate
+        allowed = (load.max_megabytes * 1e6 - load.written_bytes) / MESSAGE_BYTES
+        return min(rate, STORM_SHARE * allowed / conditions.storm_s)
+
+    def start(self, pacer: Pacer) -> None:
+        """Start them, or start them again after a pause."""
+        for node in self._topic.layout.writers:
+            pacer.repeat(partial(self._send, node), after_s=0)
+
+    @contextmanager
+    def held(self) -> Iterator[None]:
+        """Begin no send during the block."""
+        self._is_held = True
+        try:
+            yield
+        finally:
+            self._is_held = False
+
+    def _send(self, node: str) -> float:
+        topic, conditions = self._topic, self._conditions
+        if self._is_held or conditions.must_wait() or not self._is_within_limits(self.write_count):
+            return self._interval_s
+        began = topic.clock.now()
+        count = self._batch_size(node, began)
+        self._sent_at[node] = began
+        # The load has a limit of its own, which takes the place of the default.
+        self.write_count += 1 if conditions.max_writes == MAX_WRITES else count
+        if topic.store.load is not None:
+            topic.store.load.written_bytes += (count - 1) * MESSAGE_BYTES
+        topic.write(node, count=count)
+        return began + self._interval_s - topic.clock.now()
+
+    def _batch_size(self, node: str, now: float) -> int:
+        topic, conditions = self._topic, self._conditions
+        if (load := topic.store.load) is not None and load.is_used_up:
+            topic.layout.why_light = load.describe_limit()
+        if conditions.has_fault() and conditions.storm_s is None:
+            self._rests_from = now + AFTER_FAULT_S * conditions.slow_motion
+        accepting = set(topic.accepting)
+        if node not in accepting or topic.layout.why_light or now >= self._rests_from:
+            return 1
+        waited_s = min(now - self._sent_at.get(node, now), max(MAX_BATCH_S, self._interval_s))
+        return max(1, round(self._rate * waited_s / len(accepting)))
+
+
+class Consumers:
+    """The members of one group. They outlast the producers, and so have a pacer of their own.
+
+    Consumers that keep up would leave a queue empty, with nothing to lose. So they leave a
+    `reserve` of messages in it, unless it `is_draining`.
+    """
+
+    def __init__(self, topic: Topic) -> None:
+        self.reserve = 0
+        if topic.layout.is_queue:
+            self.reserve = LIGHT_RESERVE if topic.store.load is None else RESERVE
+        self.is_draining = True
+        self.must_wait: Callable[[], bool] = lambda: False
+        self.last_error: Exception | None = None
+        self._topic = topic
+        self._pacer: Pacer | None = None
+
+    def start(self) -> None:
+        """Join the group; safe to call twice."""
+        if self._pacer is not None:
+            return
+        pacer = self._pacer = Pacer(self._topic.clock)
+        for node in self._topic.layout.writers:
+            consumer = pacer.hold(closing(self._topic.new_consumer(node)))
+            pacer.repeat(partial(self._consume, node, consumer), after_s=0)
+
+    def stop(self) -> None:
+        """Leave the group; safe to call twice."""
+        pacer, self._pacer = self._pacer, None
+        if pacer is not None:
+            pacer.close()
+
+    def _consume(self, node: str, consumer: BrokerConnection) -> float:
+        is_at_reserve = bool(self.reserve) and len(self._topic.ledger.awaited) <= self.reserve
+        if self.must_wait() or (is_at_reserve and not self.is_draining):
+            return POLL_PAUSE_S
+        try:
+            self._topic.consume(node, consumer)
+        except Exception as error:
+            self.last_error = error
+            return RETRY_PAUSE_S
+        return POLL_PAUSE_S

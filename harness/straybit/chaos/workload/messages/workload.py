@@ -1,0 +1,180 @@
+"""The workload for brokers, as trials, audits and storms see it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
+from functools import partial
+from typing import Self
+
+from straybit.chaos.checkers.availability import find_symptoms, required_writers
+from straybit.chaos.history.operations import Operation
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.kind_probe import Attempt, Duty
+from straybit.chaos.workload.messages.audit import TopicAudit, sweep
+from straybit.chaos.workload.messages.seeding import fill_reserve, seed, send_first_messages
+from straybit.chaos.workload.messages.topic import Topic
+from straybit.chaos.workload.messages.traffic import Consumers, Producers
+from straybit.chaos.workload.pacer import Pacer, WorkloadClock
+from straybit.chaos.workload.protocol import (
+    Audit,
+    Conditions,
+    NextRound,
+    Opening,
+    Owed,
+    Workload,
+    layout_for_next_round,
+)
+from straybit.chaos.workload.recorder import next_event
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.store import Store
+
+MAX_FAILURES = 2
+"""How many failed sends through a node chance cannot explain."""
+
+
+class Messages(Workload):
+    """Sends and consumes messages through every node. `checkers/messages/` judges them."""
+
+    _audit: TopicAudit
+
+    def __init__(self, store: Store, clock: WorkloadClock) -> None:
+        self.values = self.topic = Topic(store, clock)
+        super().__init__(store, self.topic.layout, clock)
+        self._consumers = Consumers(self.topic)
+        self._producers: Producers | None = None
+
+    # -- before the faults -------------------------------------------------------------------------
+
+    @classmethod
+    def suits(cls, store: Store) -> bool:
+        """See Workload."""
+        return store.is_broker
+
+    @classmethod
+    def open(cls, store: Store, opening: Opening) -> list[Self]:
+        """See Workload. The consumers run from now on, until `stop`."""
+        workload = cls(store, opening.clock)
+        layout = workload.layout
+        layout.writers = tuple(node for node in layout.writers if node not in opening.cut_off)
+        layout.readers = tuple(node for node in layout.readers if node not in opening.cut_off)
+        try:
+            seed(workload.topic, workload._consumers, opening.timeout_s)
+        except BaseException:
+            workload.stop()
+            raise
+        return [workload]
+
+    def resumed(self) -> Self:
+        """See Workload. After harm, it owes only new messages."""
+        workload = type(self)(self.store, self.clock) if self.topic.findings().wrong_nodes else self
+        layout = layout_for_next_round(self.layout, first_event=workload.layout.first_event)
+        workload.layout = workload.topic.layout = layout
+        return workload
+
+    def join(self, history: TrialHistory) -> None:
+        """See Workload."""
+        history.topics.append(self.layout)
+
+    def operations(self) -> list[Operation]:
+        """See Workload."""
+        return self.topic.operations()
+
+    # -- during the faults -------------------------------------------------------------------------
+
+    def start(self, pacer: Pacer, conditions: Conditions) -> None:
+        """See Workload."""
+        if self._producers is None:
+            is_within_limits = partial(self.is_within_limits, max_writes=conditions.max_writes)
+            self._producers = Producers(self.topic, conditions, is_within_limits)
+        self._producers.start(pacer)
+        self._consumers.must_wait = conditions.must_wait
+        self._consumers.is_draining = False
+        self._consumers.start()
+
+    def stop(self) -> None:
+        """See Workload."""
+        self._consumers.stop()
+
+    def write_now(self) -> None:
+        """See Workload."""
+        self.topic.write_through(self.layout.writers)
+
+    @property
+    def is_probe(self) -> bool:
+        """See Workload."""
+        return True
+
+    def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[str]:
+        """See Workload."""
+        return find_symptoms(self.topic.so_far(), fault_at, since=since)
+
+    # -- after them --------------------------------------------------------------------------------
+
+    def steady_duties(self, fault_at: float, *, is_whole: bool) -> list[Duty]:
+        """See Workload."""
+        seen_until = next_event()
+
+        def new_sends(nodes: Sequence[str]) -> list[Attempt]:
+            nonlocal seen_until
+            if self.layout.why_stopped:
+                return self.topic.write_through(nodes)
+            ended = [send for send in self.topic.findings().sends if send.completed > seen_until]
+            seen_until = max((send.completed for send in ended), default=seen_until)
+            return [Attempt(send.node, send.error) for send in ended]
+
+        required = required_writers(self.topic.so_far(), fault_at) if is_whole else ()
+        nodes = self.layout.writers
+        return [Duty(Kind.SEND, nodes, new_sends, required=required, max_failures=MAX_FAILURES)]
+
+    def find_lag(self, fault_at: float, *, since: float) -> Iterator[str]:
+        """See Workload."""
+        sent = self.topic.findings().sent
+        for node in self.layout.replicas:
+            if any(sent[key].ended < since for key in self.topic.lacked_by(node) & sent.keys()):
+                yield f"{node} had not caught up"
+
+    def begin_audit(self, audit: Audit) -> None:
+        """See Workload."""
+        self._audit = TopicAudit(self.topic, self._consumers, audit)
+
+    def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
+        """See Workload."""
+        if not is_late:
+            return self._audit.read()
+        with nullcontext() if self._producers is None else self._producers.held():
+            return self._audit.conclude()
+
+    def find_new_harm(self) -> Iterator[str]:
+        """See Workload. The audit has left nothing in a queue."""
+        findings = self.topic.findings()
+        for node in sorted(set(self.layout.replicas) - findings.unreadable.keys()):
+            if lacked := self.topic.lacked_by(node) - findings.lost:
+                yield f"a read through {node} lacks {len(lacked):,} acknowledged messages"
+
+    # -- in a storm --------------------------------------------------------------------------------
+
+    def next_round(self, round_: NextRound) -> None:
+        """See Workload. Only the last round reads the messages of the earlier ones again."""
+        super().next_round(round_)
+        topic = self.topic
+        horizon = self.layout.last_audit or self.layout.first_event
+        layout = layout_for_next_round(self.layout, first_event=horizon)
+        if not topic.ledger.settled:
+            # Otherwise, a node that breaks between two rounds would be taken for a follower.
+            layout.has_no_followers = all(send.is_ok for send in topic.so_far().writes)
+        self.layout = topic.layout = layout
+        topic.ledger.settle_until(horizon)
+        topic.acknowledged.clear()
+        if self._producers is not None:
+            self._producers.write_count = 0
+
+        if round_.is_last and not layout.is_queue:
+            sweep(topic)
+        send_first_messages(topic, round_.timeout_s)
+        fill_reserve(topic, self._consumers)
+
+    @property
+    def has_unread(self) -> bool:
+        """See Workload."""
+        return False

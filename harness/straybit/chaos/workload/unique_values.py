@@ -1,0 +1,58 @@
+"""What a fault of data needs to know about values that are each written once."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+
+from straybit.chaos.checkers.readings import Reading, StoreLog
+from straybit.chaos.history.operations import Operation, StoreLayout
+from straybit.chaos.workload.kind_probe import Attempt
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.stores.store import Store
+
+
+class UniqueValues(ABC):
+    """The keys of a store, or the messages of a broker. Each has the `value_of` its key in it."""
+
+    store: Store
+    layout: StoreLayout
+    clock: WorkloadClock
+    acknowledged: list[str]
+    run: int
+    """The number with which further keys begin."""
+    checksum: str | None = None
+    """What further uploads carry, if the store has a choice."""
+
+    @abstractmethod
+    def write(self, node: str) -> Attempt:
+        """Write a new value through a node."""
+
+    @abstractmethod
+    def operations(self) -> list[Operation]:
+        """Return the log so far."""
+
+    @abstractmethod
+    def so_far(self) -> StoreLog:
+        """Return the log so far, as checkers read it."""
+
+    @property
+    @abstractmethod
+    def shows_copies(self) -> bool:
+        """Whether a read through a node tells what that node has."""
+
+    @abstractmethod
+    def kept_keys(self) -> set[str]:
+        """Return the keys that the store must keep."""
+
+    @abstractmethod
+    def lacked_by(self, node: str) -> set[str]:
+        """Read through a node, and return those of them that it does not show."""
+
+    def keys_for_rot(self) -> list[str]:
+        """Return the keys whose damage a later read would meet."""
+        return list(self.acknowledged)
+
+    @abstractmethod
+    def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
+        """Read some keys for a probe, and also return all that was listed. Raises any error."""

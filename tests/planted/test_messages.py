@@ -1,0 +1,365 @@
+"""Each rule for logs and queues finds its planted defect, and spares its correct twin."""
+
+import msgspec
+import pytest
+
+from straybit import InvalidTrial, Kill, Step, Storm, TrialFailed
+from straybit.chaos.checkers.data.catalog import describe_data, record_data
+from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.errors import TargetError, UnsupportedError
+from straybit.chaos.history.records import TrialHistory
+
+from .broker import BareQueue, Broker, Log, Queue
+
+both = pytest.mark.parametrize("client", [Log, Queue])
+
+
+@pytest.fixture
+def broker(simulated):
+    return Broker(simulated)
+
+
+def hold(broker, action=lambda: None):
+    with broker.cluster.trial(Kill("gossip-1")) as trial:
+        trial.watch(1)
+        action()
+        trial.watch(1)
+    return trial
+
+
+def run(broker, client, action=lambda: None):
+    with broker.serve(client):
+        return hold(broker, action)
+
+
+def with_sends(broker, client, *sends):
+    return run(broker, client, lambda: broker.next_sends.extend(sends))
+
+
+def expect_everything(trial):
+    trial.expect_recovered()
+    trial.expect_no_duplicates()
+    trial.expect_in_order()
+
+
+# -- harm ------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("client", "fate"), [(Log, "is missing in the copies of"), (Queue, "reached no consumer")]
+)
+def test_a_message_that_was_only_acknowledged_is_lost(broker, client, fate):
+    """The test expects nothing."""
+    with pytest.raises(TrialFailed, match=rf"1 of \d+ acknowledged messages {fate}"):
+        with_sends(broker, client, lambda _: broker.skip_offset())
+
+
+def test_a_consumed_message_that_one_copy_lacks_is_lost(broker):
+    """The consumers alone would hide that."""
+    with pytest.raises(TrialFailed, match="is missing in the copy of gossip-3:"):
+        run(broker, Log, lambda: broker.copies["gossip-3"].pop(20))
+
+
+def test_a_stored_message_that_the_group_skips_is_lost(broker):
+    """The log alone would hide that."""
+
+    def skip(value):
+        offset = broker.append(value)
+        del broker.waiting[offset, value]
+        return offset
+
+    with pytest.raises(TrialFailed, match=r"1 of \d+ .* reached no consumer"):
+        with_sends(broker, Log, skip)
+
+
+def test_a_queue_always_has_something_to_lose(broker):
+    """Consumers that kept up would have left it empty."""
+
+    def forget_when_idle():
+        broker.is_accepting = False
+        broker.clock.pause(1)
+        broker.waiting.clear()
+        broker.is_accepting = True
+
+    with pytest.raises(TrialFailed, match="reached no consumer"):
+        run(broker, Queue, forget_when_idle)
+
+
+@both
+def test_a_changed_message_is_told_once(broker, client):
+    """It is not also missing."""
+    with pytest.raises(TrialFailed, match="1 value that nobody sent: 'sbdata.*!'") as failure:
+        with_sends(broker, client, lambda value: broker.append(value[:-1] + b"!"))
+    assert "acknowledged messages" not in str(failure.value)
+
+
+def test_a_value_that_nobody_sent_is_found_in_one_copy(broker):
+    """No consumer gets it."""
+    with pytest.raises(TrialFailed, match="nobody sent: 'hello', in the copy of gossip-2"):
+        run(broker, Log, lambda: broker.copies["gossip-2"].update({broker.skip_offset(): b"hello"}))
+
+
+def test_two_values_at_one_offset_are_harm_without_any_loss(broker):
+    """A consumer has got a message that was never committed."""
+
+    def show_uncommitted(value):
+        broker.append(value, offset=broker.next_offset)
+        raise TimeoutError
+
+    with pytest.raises(TrialFailed, match="1 offset had two values"):
+        with_sends(broker, Log, show_uncommitted)
+
+
+@both
+def test_consumers_that_never_resume_fail_the_test(broker, client):
+    """Their messages are not called lost."""
+    with pytest.raises(TrialFailed, match="consumers did not resume.*still has a backlog"):
+        run(broker, client, lambda: setattr(broker, "is_delivering", False))
+
+
+def test_without_the_brokers_word_a_loss_is_not_certain(broker):
+    """The test still fails."""
+    with pytest.raises(TrialFailed, match=r"may also be lost \(the client has no is_drained"):
+        with_sends(broker, BareQueue, lambda _: None)
+
+
+def test_a_copy_that_cannot_be_read_is_neither_lost_nor_intact(broker):
+    """That node has not recovered."""
+    with pytest.raises(TrialFailed, match="did not recover.*gossip-2 cannot be read"):
+        run(broker, Log, lambda: broker.copies.pop("gossip-2"))
+
+
+def test_harm_is_not_blamed_on_the_next_trial(broker):
+    """Both trials use one topic."""
+    with broker.serve(Log):
+        with pytest.raises(TrialFailed, match="nobody sent"):
+            hold(broker, lambda: broker.append(b"hello"))
+        expect_everything(hold(broker))
+
+
+# -- promises --------------------------------------------------------------------------------------
+
+
+def test_a_value_at_two_offsets_fails_only_on_request(broker):
+    """It is reported anyway."""
+    trial = with_sends(broker, Log, lambda value: min(broker.append(value), broker.append(value)))
+
+    trial.expect_in_order()
+    with pytest.raises(TrialFailed, match=r"for 1 message: \w+ is at offset \d+ and at offset"):
+        trial.expect_no_duplicates()
+    check = record_data(trial.history, zero=0, outcome=trial.record.outcome)
+    assert [promise.verdict for promise in check.promises] == ["broken", "held"]
+
+
+def overtake(broker, *, others, is_acknowledged=True):
+    """Store a message before those of some earlier sends. The three producers take turns."""
+
+    def send(value):
+        offset = broker.append(value, offset=gap)
+        if not is_acknowledged:
+            raise TimeoutError
+        return offset
+
+    gap = broker.skip_offset()
+    broker.next_sends += [*[broker.append] * others, send]
+
+
+def test_a_message_that_overtakes_fails_only_on_request(broker):
+    """The earlier one had been acknowledged."""
+    trial = run(broker, Log, lambda: overtake(broker, others=3))
+
+    trial.expect_no_duplicates()
+    with pytest.raises(TrialFailed, match="order was broken for 1 message"):
+        trial.expect_in_order()
+
+
+def test_other_producers_have_no_order(broker):
+    """The overtaken message came through another node."""
+    expect_everything(run(broker, Log, lambda: overtake(broker, others=1)))
+
+
+def test_a_failed_send_has_no_order(broker):
+    """It arrives, and is no value that nobody sent."""
+    expect_everything(run(broker, Log, lambda: overtake(broker, others=3, is_acknowledged=False)))
+
+
+def test_partitions_have_their_own_offsets(broker):
+    """The same number in another partition is neither a conflict nor out of order."""
+    numbers = [0, 0]
+
+    def next_place():
+        partition = int(sum(numbers) % 5 == 0)
+        numbers[partition] += 1
+        return partition, numbers[partition]
+
+    broker.skip_offset = next_place
+    expect_everything(run(broker, Log))
+
+
+@pytest.mark.parametrize("promise", ["expect_no_duplicates", "expect_in_order"])
+def test_a_queue_cannot_show_the_promises(broker, promise):
+    """That is no pass."""
+    with pytest.raises(InvalidTrial, match="not checked: a queue has no offsets"):
+        getattr(run(broker, Queue), promise)()
+
+
+def test_a_promise_about_keys_names_what_it_needs(broker):
+    """A broker has none."""
+    with pytest.raises(UnsupportedError, match="needs a store with keys"):
+        run(broker, Log).expect_fresh_reads()
+
+
+# -- correct brokers that look wrong ---------------------------------------------------------------
+
+
+@both
+def test_a_message_may_come_after_all_later_ones_and_a_silence(broker, client):
+    """Neither a marker nor a pause is the end, and deliveries have no order."""
+    trial = with_sends(broker, client, lambda value: broker.append(value, after_s=7))
+
+    assert "reached a consumer" in describe_data(trial.history)
+    with pytest.raises(TrialFailed, match="the consumers had not caught up"):
+        trial.expect_recovered(within_s=4)
+    if client is Log:
+        expect_everything(trial)
+
+
+def test_a_redelivery_is_no_duplicate(broker):
+    """All messages come again, at their offsets."""
+    copy = broker.copies["gossip-1"]
+    trial = run(broker, Log, lambda: broker.waiting.update(dict.fromkeys(copy.items(), 0)))
+
+    expect_everything(trial)
+    *sends, deliveries = record_data(trial.history, zero=0).lanes
+    assert deliveries.kind == "deliveries"
+    assert deliveries.acknowledged > sum(lane.acknowledged for lane in sends) > 0
+
+
+def test_a_send_that_timed_out_is_not_owed(broker):
+    """It leaves a gap between the offsets."""
+
+    def time_out(_):
+        broker.skip_offset()
+        raise TimeoutError
+
+    expect_everything(with_sends(broker, Log, time_out))
+
+
+def test_a_delivery_counts_although_its_acknowledgement_failed(broker):
+    """The broker has got that, and so delivers nothing again."""
+
+    class Unanswered(Queue):
+        def receive(self, topic):
+            self.received = list(broker.waiting)
+            return self.received
+
+        def acknowledge(self, topic):
+            super().acknowledge(topic)
+            raise TimeoutError
+
+    run(broker, Unanswered).expect_recovered()
+
+
+def test_a_pass_needs_messages_from_during_or_after_the_fault(broker):
+    """Without them, the same history has no verdict."""
+    history = run(broker, Log).history
+    began = history.periods[0].began
+    log = [one for one in history.log if not (one.key and one.began >= began)]
+    keys = {one.key for one in log}
+    log = [
+        msgspec.structs.replace(one, messages=tuple(m for m in one.messages if m.key in keys))
+        for one in log
+    ]
+
+    record = judge_history(msgspec.structs.replace(history, log=log))
+
+    assert record.outcome == "INVALID"
+    assert "acknowledged no message during or after the fault" in record.why
+
+
+# -- what is said and stored -----------------------------------------------------------------------
+
+
+def test_copies_are_named_only_if_the_client_reads_them(broker):
+    """Three clients may all ask the leader."""
+
+    class ThroughLeader(Log):
+        reads_own_copy = False
+
+    own = describe_data(run(broker, Log).history)
+    other = describe_data(run(Broker(broker.cluster), ThroughLeader).history)
+
+    assert own.endswith("are in the copies of gossip-1, gossip-2, gossip-3")
+    assert other.endswith("are in the log; the client does not say whose copy it reads")
+
+
+def test_a_stored_history_gives_the_same_findings(broker):
+    """It has every message."""
+    history = run(broker, Log).history
+    stored = msgspec.json.decode(msgspec.json.encode(history), type=TrialHistory)
+    assert record_data(stored, zero=0) == record_data(history, zero=0)
+
+
+@pytest.mark.parametrize(
+    ("method", "result", "message"),
+    [
+        ("send", "1-0", "an offset is a number"),
+        ("receive", [], "the consumers lack 6 of 6"),
+        ("read_log", [b"value"], "pairs of offset and value"),
+        ("read_log", [], "a read through gossip-1 lacks"),
+    ],
+)
+def test_a_wrong_client_is_an_error_before_any_fault(broker, method, result, message):
+    """It is not the broker's failure."""
+    with pytest.raises(TargetError, match=message):
+        run(broker, type("Wrong", (Log,), {method: lambda *_: result}))
+
+
+# -- storms ----------------------------------------------------------------------------------------
+
+
+def storm(broker, client, *, at_offset=None, action=None):
+    append = broker.append
+
+    def append_and_act(value):
+        if (offset := append(value)) == at_offset:
+            action()
+        return offset
+
+    broker.append = append_and_act
+    plan = Storm(plan=[Step(Kill("gossip-1"), for_s=2)], rounds=4)
+    with broker.serve(client), broker.cluster.trial(plan) as trial:
+        pass
+    return trial
+
+
+@both
+def test_a_storm_checks_each_message_in_one_round(broker, client):
+    """None falls between two rounds. The first six only try the client."""
+    trial = storm(broker, client)
+
+    histories = (trial._rounds.history_of(round_.number) for round_ in trial.record.rounds)
+    assert sum(record_data(one, zero=0).intact for one in histories) == broker.next_offset - 6
+    if client is Log:
+        expect_everything(trial)
+
+
+def test_a_storm_finds_the_loss_of_an_earlier_rounds_message(broker):
+    """Its last round reads the log from the start."""
+    with pytest.raises(TrialFailed, match=r"Round 6 .* 1 of \d+ .* in the copy of gossip-2"):
+        storm(broker, Log, at_offset=250, action=lambda: broker.copies["gossip-2"].pop(10))
+
+
+def test_a_storm_finds_a_duplicate_of_an_earlier_rounds_message(broker):
+    """That is no value that nobody sent."""
+    copy = broker.copies["gossip-1"]
+    trial = storm(broker, Log, at_offset=250, action=lambda: broker.append(copy[10]))
+
+    with pytest.raises(TrialFailed, match="is at offset 10 and at offset 251"):
+        trial.expect_no_duplicates()
+
+
+def test_a_storm_finds_a_loss_in_a_queue(broker):
+    """The producers rest while the broker is asked."""
+    with pytest.raises(TrialFailed, match="reached no consumer"):
+        storm(broker, Queue, at_offset=250, action=broker.waiting.clear)
