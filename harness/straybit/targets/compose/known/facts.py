@@ -43,6 +43,7 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     A node has the first role whose `process` matches the start of a command line, without the
     program's folder, and whose `reply` is in the output of `login`. Named groups become variables.
+    If the pattern `not_in_config` is in one of its configuration files, it has a later role.
 
     A role that keeps data has `files`. With `needs_flush`, even a stop may not write them.
     A role without data may still have a vote in elections.
@@ -52,6 +53,7 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     process: str
     login: str = ""
     reply: str = ""
+    not_in_config: str = ""
     healthy: str = ""
     state: str = ""
     traffic: str = ""
@@ -101,7 +103,9 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     The driver tries each of the `logins`. A setting may list alternatives, and is left out if no
     node has any of them. Without its password or token, the whole login is left out.
     In these and in `s3_keys`, `CONFIG` stands for each path that `config` finds in a command line.
+    A login with `ACCOUNT` is tried for each name that the pattern `accounts` finds in those files.
     Its port is the variable `port`, or else in the first of the container's `port_variables`.
+    If the pattern `listeners` finds a list of `NAME://HOST:PORT` in those files, each is tried.
     `variables` are patterns for the command line, whose named groups replace the `defaults`.
     `client` becomes the first of the `clients` with which the command `login` succeeds.
     `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
@@ -126,6 +130,8 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     kind: str = ""
     logins: tuple[dict[str, str | tuple[str, ...]], ...] = ()
     config: str = ""
+    accounts: str = ""
+    listeners: str = ""
     port_variables: tuple[str, ...] = ()
     variables: tuple[str, ...] = ()
     defaults: dict[str, str] = {}

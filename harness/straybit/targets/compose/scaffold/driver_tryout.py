@@ -22,16 +22,23 @@ from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.known.facts import KnownStore, RoleMatch, has_process
 from straybit.targets.compose.node_names import container_of
-from straybit.targets.compose.scaffold.logins import existing_places, find_configs, find_logins
+from straybit.targets.compose.scaffold.listeners import ports_to_try
+from straybit.targets.compose.scaffold.logins import (
+    existing_places,
+    find_configs,
+    find_logins,
+    search_configs,
+)
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
 from straybit.targets.compose.scaffold.seen import TriedStore
 from straybit.targets.compose.session import Say
-from straybit.targets.stores.driver import LoginError
+from straybit.targets.stores.driver import LoginError, UnsupportedServerError
 from straybit.targets.stores.settings import StoreSettings
 
 _Named = tuple[str, StoreSettings]
 _Result = tuple[TriedStore, DrivenStore | None]
 
+_HOSTS = ("", "localhost")
 _LAST_PORT = re.compile(r"(?:^|:)(\d+)(?:[,/]|$)")
 
 
@@ -109,15 +116,26 @@ class DriverTryout:
         lines = self._services.processes[containers[0]]
         if more := dict(_failover_ports(store, lines, sources=sources, configs=configs)):
             logins = [*({**login, **more} for login in logins), *logins]
-        ports = {node: port for node in nodes if (port := self._port_of(node))}
-        is_one_port = len(ports) == len(nodes) and len(set(ports.values())) == 1
-        where = ports[nodes[0]] if is_one_port else ports or None
+        ports = self._ports_of(nodes, store)
 
         name = nodes[0] if len(containers) == 1 else store.group
-        for tls, host, login in itertools.product((False, True), ("", "localhost"), logins):
+        for tls, host, port, login in itertools.product((False, True), _HOSTS, ports, logins):
             if tls or "certificate" not in login:
-                values = {"kind": store.kind, "nodes": nodes, "port": where, "host": host}
+                values = {"kind": store.kind, "nodes": nodes, "port": port, "host": host}
                 yield name, parse_store(name, {**values, "tls": tls, **login})
+
+    def _ports_of(self, nodes: Sequence[str], store: KnownStore) -> Iterator[object]:
+        """Yield each value to try for the setting `port`."""
+        listeners = {}
+        for node in nodes:
+            container = self._services.replicas_of(node)[0]
+            configs = find_configs(self._services, store, [container])
+            source = self._services.login_source(container)
+            listeners[node] = search_configs(store.listeners, source, configs)
+        named = {node: port for node in nodes if (port := self._port_of(node))}
+        for ports in ports_to_try(listeners) or [named]:
+            is_one_port = len(ports) == len(nodes) and len(set(ports.values())) == 1
+            yield ports[nodes[0]] if is_one_port else ports or None
 
     def _port_of(self, service: str) -> int | None:
         match = self._matches[service]
@@ -137,7 +155,7 @@ class DriverTryout:
             return ["no login"]
 
         if await_no_problems(try_in_turn, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S):
-            return min(results, key=lambda result: not result[0].is_rejected)
+            return min(results, key=lambda result: _vagueness(result[0]))
         if len(results) > 1:  # the first ones may have failed only because a node was starting
             working = results[-1]
             return working if try_in_turn() else results[-1]
@@ -150,8 +168,14 @@ class DriverTryout:
             return TriedStore(settings, str(error)), None
         if errors := driven.try_login():
             driven.close()
-            is_rejected = any(isinstance(error, LoginError) for error in errors.values())
-            return TriedStore(settings, driven.explain_login(errors), is_rejected=is_rejected), None
+            reasons = errors.values()
+            tried = TriedStore(
+                settings,
+                driven.explain_login(errors),
+                is_rejected=any(isinstance(one, LoginError) for one in reasons),
+                is_unsupported=any(isinstance(one, UnsupportedServerError) for one in reasons),
+            )
+            return tried, None
         return TriedStore(driven.settings), self._cleanup.enter_context(closing(driven))
 
     # -- data --------------------------------------------------------------------------------------
@@ -185,6 +209,11 @@ class DriverTryout:
         for node in topic.layout.readers:
             self.shown[container_of(node)] = value_of(topic.acknowledged[-1])
         return ""
+
+
+def _vagueness(tried: TriedStore) -> tuple[bool, bool]:
+    """A server that has answered tells the user more than a port that has not."""
+    return not tried.is_rejected, not tried.is_unsupported
 
 
 def _failover_ports(

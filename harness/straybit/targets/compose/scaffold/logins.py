@@ -11,6 +11,10 @@ from straybit.targets.compose.known.facts import KnownStore
 from straybit.targets.stores.settings import SECRETS
 
 _CONFIG = "file:CONFIG"
+_ACCOUNT = "ACCOUNT"
+MAX_ACCOUNTS = 4
+
+_Login = Mapping[str, str | Sequence[str]]
 
 
 def find_configs(
@@ -20,6 +24,13 @@ def find_configs(
     lines = [" ".join(services.details[name].config.command) for name in containers]
     lines += [line for name in containers for line in services.processes.get(name, ())]
     return list(dict.fromkeys(re.findall(store.config, "\n".join(lines)))) if store.config else []
+
+
+def search_configs(pattern: str, source: LoginSource, configs: Sequence[str]) -> list[str]:
+    """Return all that a pattern finds in a container's files. An empty one finds nothing."""
+    if not pattern:
+        return []
+    return re.findall(pattern, "\n".join(map(source.read_file, configs)), re.MULTILINE)
 
 
 def with_configs(text: str, configs: Sequence[str]) -> list[str]:
@@ -34,7 +45,9 @@ def find_logins(
 ) -> list[dict[str, str]]:
     """Return the settings to try, in the order of the store's facts. The last are no settings."""
     logins: list[dict[str, str]] = []
-    for login in (*store.logins, {}):
+    names = [name for source in sources for name in search_configs(store.accounts, source, configs)]
+    accounts = list(dict.fromkeys(names))[:MAX_ACCOUNTS]
+    for login in _with_accounts([*store.logins, {}], accounts):
         choices = {
             key: list(existing_places(texts, sources, configs)) for key, texts in login.items()
         }
@@ -42,11 +55,27 @@ def find_logins(
     return logins
 
 
+def _with_accounts(logins: Sequence[_Login], accounts: Sequence[str]) -> Iterator[_Login]:
+    for login in logins:
+        if _ACCOUNT not in login.values():
+            yield login
+            continue
+        for name in accounts:
+            yield {
+                key: [text.replace(_ACCOUNT, name) for text in _as_list(texts)]
+                for key, texts in login.items()
+            }
+
+
+def _as_list(texts: str | Sequence[str]) -> Sequence[str]:
+    return [texts] if isinstance(texts, str) else texts
+
+
 def existing_places(
     texts: str | Sequence[str], sources: Sequence[LoginSource], configs: Sequence[str]
 ) -> Iterator[str]:
     """Yield those of these references that have a value in some container."""
-    for text in [texts] if isinstance(texts, str) else texts:
+    for text in _as_list(texts):
         for reference in with_configs(text, configs):
             try:
                 if resolve(reference, sources):

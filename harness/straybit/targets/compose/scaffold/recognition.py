@@ -20,7 +20,7 @@ from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.mistakes import first_programs
 from straybit.targets.compose.evidence.first_try import missing_programs
 from straybit.targets.compose.known.facts import RoleMatch, match_roles
-from straybit.targets.compose.scaffold.logins import find_configs
+from straybit.targets.compose.scaffold.logins import find_configs, search_configs
 
 START_TIMEOUT_S = 30.0
 """How long to repeat each step that fails, since the cluster may still be forming."""
@@ -71,7 +71,10 @@ def _choose_role(
 ) -> KnownNode | None:
     """Return None if the store answers, but runs in a way that no role describes."""
     for candidate in candidates:
-        config_file = next(reversed(find_configs(services, candidate.store, [name])), "/dev/null")
+        configs = find_configs(services, candidate.store, [name])
+        if search_configs(candidate.role.not_in_config, services.login_source(name), configs):
+            continue
+        config_file = next(reversed(configs), "/dev/null")
         match = candidate.with_variables(
             service=service_of(name), count=1, keepers=1, config_file=config_file
         )

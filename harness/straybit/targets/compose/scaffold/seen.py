@@ -49,6 +49,8 @@ class TriedStore:
     has_leader: bool = False
     candidates: int = 0
     """How many of its nodes may become the leader."""
+    is_unsupported: bool = False
+    """Whether a server needs something that the driver lacks."""
 
 
 @dataclass(frozen=True)

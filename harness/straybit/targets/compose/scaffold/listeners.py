@@ -1,0 +1,19 @@
+"""The ports on which a driver may reach servers that have several listeners. No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+
+_LISTENER = re.compile(r"([\w-]+)\\?://[^,\s]*:(\d+)")  # Java may escape the colons of a property
+
+
+def ports_to_try(settings: Mapping[str, Sequence[str]]) -> list[dict[str, int]]:
+    """Return each service's port, for each name of a listener that all of them have.
+
+    Each service has lists of `NAME://HOST:PORT`, of which the last one counts.
+    """
+    ports = {name: dict(_LISTENER.findall("".join(lists[-1:]))) for name, lists in settings.items()}
+    first, *others = ports.values()
+    shared = [listener for listener in first if all(listener in other for other in others)]
+    return [{name: int(ports[name][listener]) for name in ports} for listener in shared]
