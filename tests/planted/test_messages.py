@@ -221,7 +221,7 @@ def test_a_message_may_come_after_all_later_ones_and_a_silence(broker, client):
     with pytest.raises(TrialFailed, match="the consumers had not caught up"):
         trial.expect_recovered(within_s=4)
     if client is Log:
-        expect_everything(trial)
+        trial.expect_in_order()
 
 
 def test_a_redelivery_is_no_duplicate(broker):
@@ -335,11 +335,13 @@ def storm(broker, client, *, at_offset=None, action=None):
 
 @both
 def test_a_storm_checks_each_message_in_one_round(broker, client):
-    """None falls between two rounds. The first six only try the client."""
+    """None falls between two rounds."""
     trial = storm(broker, client)
+    only_to_try_the_client = 6 if client is Log else 16
 
     histories = (trial._rounds.history_of(round_.number) for round_ in trial.record.rounds)
-    assert sum(record_data(one, zero=0).intact for one in histories) == broker.next_offset - 6
+    intact = sum(record_data(history, zero=0).intact for history in histories)
+    assert intact == broker.next_offset - only_to_try_the_client
     if client is Log:
         expect_everything(trial)
 

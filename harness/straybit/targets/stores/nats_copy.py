@@ -12,7 +12,7 @@ from nats.js import JetStreamContext, api
 from straybit.chaos.workload.stores.broker import LogPage, Message, Position
 
 MAX_PLACEMENTS = 60
-PAGE_SIZE = 10_000
+PAGE_SIZE = 5_000
 FETCH_SIZE = 2_000
 FETCH_TIMEOUT_S = 1.0
 LIFETIME_S = 15.0

@@ -200,7 +200,8 @@ class TopicFindings:
     def may_catch_up(self, node: str) -> bool:
         """Return whether a copy may still get something that it lacks.
 
-        That is ruled out if no copy has it, and this one goes on with later messages.
+        That is ruled out once it goes on with later messages, if no other copy has that either,
+        or the copies contradict each other.
         """
         latest: dict[int, int] = defaultdict(int)
         for message in self.copies[node]:
@@ -209,6 +210,7 @@ class TopicFindings:
         for key in self.missing[node]:
             message = self.owed[key]
             is_passed = self.sent[key].completed < latest[message.partition]
-            if not (key in self.gone and is_passed and message.offset is not None):
+            is_beyond_repair = key in self.gone or bool(self.conflicts)
+            if not (is_beyond_repair and is_passed and message.offset is not None):
                 return True
         return False

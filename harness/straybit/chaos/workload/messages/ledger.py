@@ -117,6 +117,11 @@ def _has_moved(message: LoggedMessage, send: Operation) -> bool:
     return None not in (acknowledged.offset, message.offset) and acknowledged != message
 
 
+def is_quoted(message: LoggedMessage) -> bool:
+    """Return whether a message has a value that is not that of any key."""
+    return message.key[0] in "'\""
+
+
 def _quote(value: bytes) -> str:
     text = gate.mask(value.decode(errors="backslashreplace"))
     return repr(text[:MAX_QUOTED_BYTES] + ("..." if len(text) > MAX_QUOTED_BYTES else ""))

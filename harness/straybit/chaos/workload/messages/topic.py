@@ -21,7 +21,7 @@ from straybit.chaos.history.operations import (
     TrialStage,
 )
 from straybit.chaos.workload.kind_probe import Attempt
-from straybit.chaos.workload.messages.ledger import MessageLedger, at_position
+from straybit.chaos.workload.messages.ledger import MessageLedger, at_position, is_quoted
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import Recorder, describe_error, next_event
@@ -45,13 +45,18 @@ class NoCopyError(OSError):
 
 @dataclass
 class LogReading:
-    """How far the log has been read through a node, and the `keys` that it has shown."""
+    """How far the log has been read through a node, and the `keys` that it has shown.
+
+    A probe reads only until it has seen the `wanted` keys. Since it reads the same messages again
+    and again, it logs only the values that nobody sent.
+    """
 
     node: str
     stage: TrialStage
     offsets: dict[int, int] = field(default_factory=dict)
     keys: set[str] = field(default_factory=set)
     began: int = field(default_factory=next_event)
+    wanted: Collection[str] | None = None
 
 
 class Topic(UniqueValues):
@@ -199,12 +204,15 @@ class Topic(UniqueValues):
                 raise OSError("the log goes on, but the node returns no more of it")
             named = self.ledger.name(page.messages)
             reading.keys.update(message.key for message in named)
+            if reading.wanted is not None:
+                return list(filter(is_quoted, named)), page.is_last
             with self.ledger.lock:
                 return self.ledger.unsettled(named), page.is_last
 
         with self._connection(reading.node) as connection:
             while not recorder.exchange(ReadLog(reading.began), read_page).is_end:
-                pass
+                if reading.wanted is not None and reading.keys.issuperset(reading.wanted):
+                    return
 
     def read_each(self, readings: Collection[LogReading]) -> dict[str, Exception]:
         """Continue all these readings at once, and return the errors by node."""
@@ -244,6 +252,7 @@ class Topic(UniqueValues):
         """See UniqueValues."""
         keys = self.kept_keys()
         reading = self.new_reading(node, TrialStage.INTERLUDE)
+        reading.wanted = keys
         self.read_each([reading])
         return keys - reading.keys
 
@@ -264,6 +273,7 @@ class Topic(UniqueValues):
             self._consume_until(node, keys)
         else:
             reading = self.new_reading(node, TrialStage.INTERLUDE)
+            reading.wanted = keys
             self.read_on(reading)
             missing = [key for key in keys if key not in reading.keys]
         changed = [

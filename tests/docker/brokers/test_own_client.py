@@ -1,0 +1,27 @@
+"""The manual's recipe for a broker without a driver."""
+
+import re
+import shutil
+
+import pytest
+
+from ..init.drafting import ROOT
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
+
+
+@pytest.mark.parametrize(
+    ("appendonly", "exit_code", "line"),
+    [
+        ("yes", 0, "reached a consumer, and are in the copy of broker"),
+        ("no", 1, r"\d+ of [\d,]+ acknowledged messages are missing in the copy of broker"),
+    ],
+    ids=["persistent", "in-memory"],
+)
+def test_the_recipe_tells_the_truth(project, appendonly, exit_code, line):
+    """Redis keeps a stream only with an append-only file."""
+    shutil.copytree(ROOT / "examples/brokers/streams", project.folder, dirs_exist_ok=True)
+
+    output = project.run(f"env APPENDONLY={appendonly} pytest", exit_codes=[exit_code])
+
+    assert re.search(line, output), output
