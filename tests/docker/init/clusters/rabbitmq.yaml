@@ -1,0 +1,25 @@
+# Three nodes of RabbitMQ with a password. Its schedulers do not busy-wait by default.
+x-node: &node
+  image: straybit-store:rabbitmq
+  environment:
+    RABBITMQ_DEFAULT_USER: shop
+    RABBITMQ_DEFAULT_PASS: tulip-7Hq2
+    RABBITMQ_ERLANG_COOKIE: shared-by-the-nodes
+  configs: [{source: peers, target: /etc/rabbitmq/rabbitmq.conf}]
+  dns: 127.0.0.1
+
+services:
+  rabbit-1: {<<: *node, hostname: rabbit-1}
+  rabbit-2: {<<: *node, hostname: rabbit-2}
+  rabbit-3: {<<: *node, hostname: rabbit-3}
+
+configs:
+  peers:
+    content: |
+      cluster_formation.peer_discovery_backend = classic_config
+      cluster_formation.classic_config.nodes.1 = rabbit@rabbit-1
+      cluster_formation.classic_config.nodes.2 = rabbit@rabbit-2
+      cluster_formation.classic_config.nodes.3 = rabbit@rabbit-3
+
+networks:
+  default: {internal: true}
