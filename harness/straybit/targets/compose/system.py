@@ -240,7 +240,11 @@ class ComposeSystem(InstrumentedSystem):
         """See InstrumentedSystem."""
         services = self._services
         return explain_history(
-            history, risks, processes=services.processes, groups=services.hints.groups
+            history,
+            risks,
+            processes=services.processes,
+            groups=services.hints.groups,
+            driven=[store.settings for store in self.backend.driven],
         )
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:

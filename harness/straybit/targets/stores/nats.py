@@ -144,7 +144,7 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
         """See BrokerConnection."""
 
         async def publish(jetstream: JetStreamContext) -> list[api.PubAck]:
-            sends = (jetstream.publish(topic, value, stream=topic) for value in values)
+            sends = [await jetstream.publish_async(topic, value) for value in values]
             return await asyncio.gather(*sends)
 
         return [Position(0, reply.seq) for reply in self._ask(publish)]

@@ -201,7 +201,7 @@ class TopicFindings:
         """Return whether a copy may still get something that it lacks.
 
         That is ruled out once it goes on with later messages, if no other copy has that either,
-        or the copies contradict each other.
+        or if replicas only ever append.
         """
         latest: dict[int, int] = defaultdict(int)
         for message in self.copies[node]:
@@ -210,7 +210,7 @@ class TopicFindings:
         for key in self.missing[node]:
             message = self.owed[key]
             is_passed = self.sent[key].completed < latest[message.partition]
-            is_beyond_repair = key in self.gone or bool(self.conflicts)
+            is_beyond_repair = key in self.gone or self.layout.replicates_one_log
             if not (is_beyond_repair and is_passed and message.offset is not None):
                 return True
         return False

@@ -17,6 +17,7 @@ from straybit.chaos.workload.messages.topic import LogReading, Topic
 from straybit.chaos.workload.messages.traffic import Consumers
 from straybit.chaos.workload.protocol import Audit, Owed
 from straybit.chaos.workload.recorder import next_event
+from straybit.chaos.workload.stores.broker import ChecksumError
 
 SWEEP_ATTEMPTS = 3
 
@@ -28,6 +29,7 @@ class TopicAudit:
         self._topic = topic
         self._consumers = consumers
         self._audit = audit
+        self._rejected: set[str] = set()
         layout = topic.layout
         keepers = () if layout.is_queue else layout.readers
         layout.left_down = tuple(node for node in keepers if node in audit.down)
@@ -52,13 +54,17 @@ class TopicAudit:
     def read(self) -> Owed:
         """Go on reading each copy that has not shown all that it owes."""
         topic = self._topic
-        topic.read_each(self._unfinished.values())
+        errors = topic.read_each(self._unfinished.values())
+        rejected = {node for node, error in errors.items() if isinstance(error, ChecksumError)}
+        # The same damage twice is in the copy, and not on the way to the client.
+        may_answer = errors.keys() - (rejected & self._rejected)
+        self._rejected = rejected
         findings = topic.findings()
         behind = list(filter(findings.may_catch_up, findings.missing))
         self._unfinished = {
             node: self._unfinished[node] for node in (*findings.missing, *findings.unreadable)
         }
-        is_pending = bool(behind or findings.unreadable or findings.undelivered)
+        is_pending = bool(behind or may_answer or findings.undelivered)
         return Owed(lag=list(self._describe_lag(findings)), is_pending=is_pending)
 
     def conclude(self) -> Owed:

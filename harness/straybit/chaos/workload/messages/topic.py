@@ -47,7 +47,7 @@ class NoCopyError(OSError):
 class LogReading:
     """How far the log has been read through a node, and the `keys` that it has shown.
 
-    A probe reads only until it has seen the `wanted` keys. Since it reads the same messages again
+    A probe reads only as far as the `wanted` messages. Since it reads the same messages again
     and again, it logs only the values that nobody sent.
     """
 
@@ -56,7 +56,15 @@ class LogReading:
     offsets: dict[int, int] = field(default_factory=dict)
     keys: set[str] = field(default_factory=set)
     began: int = field(default_factory=next_event)
-    wanted: Collection[str] | None = None
+    wanted: Sequence[LoggedMessage] | None = None
+
+    @property
+    def has_passed_wanted(self) -> bool:
+        """Whether it is a probe that has gone far enough."""
+        return self.wanted is not None and all(
+            message.offset is not None and message.offset < self.offsets.get(message.partition, 0)
+            for message in self.wanted
+        )
 
 
 class Topic(UniqueValues):
@@ -72,6 +80,7 @@ class Topic(UniqueValues):
             readers=store.nodes_with(Kind.READ_LOG) or store.nodes_with(Kind.RECEIVE),
             is_queue=not store.nodes_with(Kind.READ_LOG),
             first_event=next_event(),
+            replicates_one_log=store.replicates_one_log,
         )
         self.layout.reads_own_copies = store.reads_own_logs and not self.layout.is_queue
         self.ledger = MessageLedger(store.topics)
@@ -211,7 +220,7 @@ class Topic(UniqueValues):
 
         with self._connection(reading.node) as connection:
             while not recorder.exchange(ReadLog(reading.began), read_page).is_end:
-                if reading.wanted is not None and reading.keys.issuperset(reading.wanted):
+                if reading.has_passed_wanted:
                     return
 
     def read_each(self, readings: Collection[LogReading]) -> dict[str, Exception]:
@@ -237,6 +246,12 @@ class Topic(UniqueValues):
                     reading.offsets[message.partition] = min(lowest, message.offset)
         return reading
 
+    def _new_probe(self, node: str, keys: Collection[str]) -> LogReading:
+        reading = self.new_reading(node, TrialStage.INTERLUDE)
+        sent = (message for send in self.findings().sends for message in send.messages)
+        reading.wanted = [message for message in sent if message.key in keys]
+        return reading
+
     # -- for faults that aim at the data -----------------------------------------------------------
 
     @property
@@ -251,8 +266,7 @@ class Topic(UniqueValues):
     def lacked_by(self, node: str) -> set[str]:
         """See UniqueValues."""
         keys = self.kept_keys()
-        reading = self.new_reading(node, TrialStage.INTERLUDE)
-        reading.wanted = keys
+        reading = self._new_probe(node, keys)
         self.read_each([reading])
         return keys - reading.keys
 
@@ -272,8 +286,7 @@ class Topic(UniqueValues):
         if self.layout.is_queue:
             self._consume_until(node, keys)
         else:
-            reading = self.new_reading(node, TrialStage.INTERLUDE)
-            reading.wanted = keys
+            reading = self._new_probe(node, set(keys))
             self.read_on(reading)
             missing = [key for key in keys if key not in reading.keys]
         changed = [

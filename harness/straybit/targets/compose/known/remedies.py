@@ -10,6 +10,7 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.history.records import TrialHistory
 from straybit.targets.compose.known.facts import KnownStore, Weakness, has_process, store_in
 from straybit.targets.compose.network.traffic import without_port
+from straybit.targets.stores.settings import StoreSettings
 
 
 def explain_history(
@@ -18,6 +19,7 @@ def explain_history(
     *,
     processes: Mapping[str, Sequence[str]],
     groups: Mapping[str, Sequence[str]],
+    driven: Sequence[StoreSettings],
 ) -> Iterator[str]:
     """Explain the harm in a trial, if it is in one known store. `processes` are by container."""
 
@@ -36,11 +38,17 @@ def explain_history(
         return
     faults = {period.kind for period in history.periods if store in stores_of(period.services)}
     lines = [line for own in processes.values() if store_in(own) is store for line in own]
-    yield from explain_risks(store, risks, faults=faults, command_lines=lines)
+    own = [settings for settings in driven if store in stores_of(settings.nodes)]
+    yield from explain_risks(store, risks, faults=faults, command_lines=lines, driven=own)
 
 
 def explain_risks(
-    store: KnownStore, risks: Sequence[Risk], *, faults: set[str], command_lines: Sequence[str]
+    store: KnownStore,
+    risks: Sequence[Risk],
+    *,
+    faults: set[str],
+    command_lines: Sequence[str],
+    driven: Sequence[StoreSettings] = (),
 ) -> Iterator[str]:
     """Yield the first weakness that fits each risk, and then name the risks that have none."""
     left = list(risks)
@@ -48,7 +56,7 @@ def explain_risks(
         applies = faults.intersection(weakness.faults) and has_process(
             weakness.process, command_lines
         )
-        if applies and weakness.risk in left:
+        if applies and _has_settings(weakness, driven) and weakness.risk in left:
             left = [risk for risk in left if risk not in (weakness.risk, *weakness.also)]
             yield from _describe(weakness)
     if left:
@@ -56,6 +64,12 @@ def explain_risks(
             f"straybit knows no manual of {store.name} that documents this, "
             f"and no setting that prevents it: {', '.join(left)}."
         )
+
+
+def _has_settings(weakness: Weakness, driven: Sequence[StoreSettings]) -> bool:
+    """Without a driver, they are not known, and the usual cause is the best guess."""
+    wanted = weakness.settings.items()
+    return all(getattr(settings, name) == value for settings in driven for name, value in wanted)
 
 
 def _describe(weakness: Weakness) -> Iterator[str]:
