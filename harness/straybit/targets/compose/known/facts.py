@@ -83,7 +83,7 @@ class FailoverMode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The usual `cause` of a `risk` after one of these `faults`. It may bring the risks `also`.
 
-    It applies if `process` is in a command line of some node.
+    It applies if `process` is in a command line of some node, and the driver has these `settings`.
     `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
     """
 
@@ -92,6 +92,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cause: str
     also: tuple[Risk, ...] = ()
     process: str = ""
+    settings: dict[str, str | int | bool] = {}
     manual: str = ""
     remedy: str = ""
 
