@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import tomllib
 from importlib import import_module
+from importlib.metadata import version
 from importlib.resources import files
 from typing import Any
 
+from straybit.chaos.errors import TargetError
 from straybit.targets.stores.driver import Driver
 
 _MODULES = {
@@ -24,12 +27,29 @@ _MODULES = {
     "valkey": "redis",
 }
 KINDS = tuple(_MODULES)
+_NEWER_LIBRARIES = {"kafka": ("kafka-python", "3.0.13")}
+"""What a driver needs beyond the versions that straybit can be installed with."""
 
 
 def driver_for(kind: str) -> type[Driver[Any, Any]]:
-    """Return the driver for one of `KINDS`."""
+    """Return the driver for one of `KINDS`. Raises TargetError if its library is too old."""
+    if kind in _NEWER_LIBRARIES:
+        _require_library(*_NEWER_LIBRARIES[kind])
     driver: type[Driver[Any, Any]] = import_module(f"{__package__}.{_MODULES[kind]}").DRIVER
     return driver
+
+
+def _require_library(name: str, minimum: str) -> None:
+    installed = version(name)
+    if _numbers_in(installed) < _numbers_in(minimum):
+        raise TargetError(
+            f"straybit's driver needs {name} {minimum}, and this environment has {installed}. "
+            "Upgrade it, or install straybit in an environment of its own."
+        )
+
+
+def _numbers_in(text: str) -> list[int]:
+    return list(map(int, re.findall(r"\d+", text)))
 
 
 def replicates_one_log(kind: str) -> bool:

@@ -18,7 +18,8 @@ from straybit.chaos.workload.stores.broker import LOG_KINDS, POLL_S, LogPage, Me
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.targets.stores.broker import MAX_COPIES, BrokerDriver
 from straybit.targets.stores.driver import FollowerError, LoginError, UnsupportedServerError
-from straybit.targets.stores.nats_copy import fetch, message_in, read_copy
+from straybit.targets.stores.nats_copy import read_copy
+from straybit.targets.stores.nats_pull import Puller, message_in
 from straybit.targets.stores.settings import Count, StoreSettings
 
 T = TypeVar("T")
@@ -65,7 +66,7 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
         self._loop.set_exception_handler(lambda *_: None)  # each call reports its own failure
         self._nats = client = Client()
         self._errors: list[Exception] = []
-        self._subscription: JetStreamContext.PullSubscription | None = None
+        self._puller: Puller | None = None
         self._received: Sequence[Msg] = ()
         self._cleanup.callback(lambda: self._wait(client.close(), CLOSE_TIMEOUT_S))
         self._wait(self._log_in(), self.timeout_s)
@@ -116,6 +117,12 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
             return LoginError(str(self._errors.pop()))
         return _MissingError(error.description) if isinstance(error, NotFoundError) else None
 
+    def _translate(self, error: Exception, began: float) -> OSError:
+        """If the server rejects a message, the library reports that on the side, and waits on."""
+        translated = super()._translate(error, began)
+        is_explained = isinstance(translated, TimeoutError) and bool(self._errors)
+        return OSError(self._explain(error)) if is_explained else translated
+
     def _explain(self, error: Exception) -> str:
         if isinstance(error, NoStreamResponseError):
             return "the stream has no leader, or does not exist"
@@ -153,10 +160,11 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
         """See BrokerConnection."""
 
         async def pull(jetstream: JetStreamContext) -> list[Message]:
-            if self._subscription is None:
+            if self._puller is None:
                 await jetstream.consumer_info(topic, GROUP)  # a pull would not say that it is gone
-                self._subscription = await jetstream.pull_subscribe_bind(GROUP, topic)
-            self._received = await fetch(self._subscription, self.max_batch, POLL_S)
+                self._puller = Puller(self._nats, topic, GROUP)
+                await self._puller.open()
+            self._received = await self._puller.pull(self.max_batch, POLL_S)
             return list(map(message_in, self._received))
 
         return self._ask(pull)
@@ -190,7 +198,7 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
         name = self._server["server_name"]
         if name not in (group.leader, *(peer.name for peer in group.replicas or ())):
             return None
-        return self._ask(lambda jetstream: read_copy(jetstream, topic, name, start.get(0, 1)))
+        return self._ask(lambda _: read_copy(self._nats, topic, name, start.get(0, 1)))
 
     # -- the node ----------------------------------------------------------------------------------
 

@@ -6,32 +6,30 @@ servers, names it, and reads its copy. So this creates consumers until one is in
 
 from __future__ import annotations
 
-from nats.aio.msg import Msg
+from nats.aio.client import Client
 from nats.js import JetStreamContext, api
 
-from straybit.chaos.workload.stores.broker import LogPage, Message, Position
+from straybit.chaos.workload.stores.broker import LogPage
+from straybit.targets.stores.nats_pull import Puller, message_in
 
 MAX_PLACEMENTS = 60
 PAGE_SIZE = 5_000
-FETCH_SIZE = 2_000
-FETCH_TIMEOUT_S = 1.0
+PULL_TIMEOUT_S = 2.0
 LIFETIME_S = 15.0
 """The server removes a reader that was left behind after this long."""
 
 
-async def read_copy(jetstream: JetStreamContext, topic: str, server: str, start: int) -> LogPage:
+async def read_copy(client: Client, topic: str, server: str, start: int) -> LogPage:
     """Return a page from the sequence number `start` on."""
+    jetstream = client.jetstream()
     reader = await _place_reader(jetstream, topic, server, start)
-    subscription = await jetstream.pull_subscribe_bind(reader.name, topic)
+    puller = Puller(client, topic, reader.name)
+    await puller.open()
     pending = reader.num_pending or 0
-    received: list[Msg] = []
-    while (wanted := min(pending, PAGE_SIZE) - len(received)) > 0:
-        if not (batch := await fetch(subscription, min(wanted, FETCH_SIZE), FETCH_TIMEOUT_S)):
-            break
-        received += batch
+    received = await puller.pull(min(pending, PAGE_SIZE), PULL_TIMEOUT_S) if pending else []
 
     after = await jetstream.consumer_info(topic, reader.name)
-    await subscription.unsubscribe()
+    await puller.close()
     await jetstream.delete_consumer(topic, reader.name)
     numbers = [message.metadata.sequence.consumer for message in received]
     if numbers != list(range(1, len(received) + 1)) or not _is_on(after, server):
@@ -62,18 +60,3 @@ async def _place_reader(
 
 def _is_on(consumer: api.ConsumerInfo, server: str) -> bool:
     return consumer.cluster is None or consumer.cluster.leader == server
-
-
-async def fetch(
-    subscription: JetStreamContext.PullSubscription, count: int, timeout_s: float
-) -> list[Msg]:
-    """Return up to `count` messages, or none if none comes in time."""
-    try:
-        return await subscription.fetch(count, timeout_s)
-    except TimeoutError:
-        return []
-
-
-def message_in(delivery: Msg) -> Message:
-    """Return a delivery with its place in the stream."""
-    return Message(delivery.data, Position(0, delivery.metadata.sequence.stream))
