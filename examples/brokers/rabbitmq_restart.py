@@ -1,7 +1,8 @@
 """Count the confirmed messages that RabbitMQ has after a kill. It needs only pika and Docker.
 
-    python rabbitmq_restart.py IMAGE
+    python rabbitmq_restart.py IMAGE [--power]
 
+With --power, the server also loses what has not reached its disk, a loop device. That needs root.
 It starts its own container on an internal network, so it must run on the host of the engine.
 """
 
@@ -11,12 +12,15 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPConnectionError
 
 MESSAGES = 500
+DATA = "/var/lib/rabbitmq"
 START_TIMEOUT_S = 120
 QUEUES = {  # the type of each durable queue, and the delivery mode of its messages
     "classic, transient": ("classic", 1),
@@ -25,9 +29,33 @@ QUEUES = {  # the type of each durable queue, and the delivery mode of its messa
 }
 
 
-def docker(*arguments: str) -> str:
+def run(*command: str | Path) -> str:
     """Return the output of a command."""
-    return subprocess.check_output(["docker", *arguments], text=True).strip()
+    return subprocess.check_output(command, text=True).strip()
+
+
+def docker(*arguments: str) -> str:
+    """Return the output of a command of Docker."""
+    return run("docker", *arguments)
+
+
+def make_disk(volume: str, cleanup: ExitStack) -> Path:
+    """Create a volume on a loop device, and return the file behind that."""
+    disk = Path(cleanup.enter_context(TemporaryDirectory())) / "disk"
+    run("mkfs.ext4", "-q", disk, "256M")
+    device = run("losetup", "--find", "--show", disk)
+    cleanup.callback(run, "losetup", "--detach", device)
+    docker("volume", "create", "--opt=type=ext4", f"--opt=device={device}", volume)
+    return disk
+
+
+def cut_power(container: str, disk: Path) -> None:
+    """Kill a container, and undo what the kernel writes when it unmounts the disk."""
+    docker("pause", container)
+    written = disk.read_bytes()
+    docker("kill", container)
+    with disk.open("r+b") as file:
+        file.write(written)
 
 
 def connect(container: str) -> BlockingChannel:
@@ -44,11 +72,13 @@ def connect(container: str) -> BlockingChannel:
             time.sleep(0.5)
 
 
-def fill(channel: BlockingChannel) -> None:
+def fill(container: str) -> None:
     """Each publication returns only when the server has confirmed it."""
+    channel = connect(container)
     channel.confirm_delivery()
     for queue, (queue_type, _) in QUEUES.items():
         channel.queue_declare(queue, durable=True, arguments={"x-queue-type": queue_type})
+    docker("exec", container, "sync", "-f", DATA)  # only the messages are at stake
     for number in range(MESSAGES):
         for queue, (_, mode) in QUEUES.items():
             properties = pika.BasicProperties(delivery_mode=mode)
@@ -63,18 +93,24 @@ def count(channel: BlockingChannel, queue: str) -> int:
     return len(bodies)
 
 
-def main(image: str) -> None:
+def main(image: str, *, loses_power: bool) -> None:
     """Print one line for each queue."""
     logging.disable()
     name = f"rabbitmq-restart-{secrets.token_hex(4)}"
     with ExitStack() as cleanup:
         docker("network", "create", "--internal", name)
         cleanup.callback(docker, "network", "rm", name)
-        docker("run", "--detach", f"--name={name}", f"--network={name}", "--dns=127.0.0.1", image)
-        cleanup.callback(docker, "rm", "--force", "--volumes", name)
+        disk = make_disk(name, cleanup) if loses_power else None
+        cleanup.callback(docker, "volume", "rm", "--force", name)
+        options = [f"--network={name}", "--dns=127.0.0.1", f"--volume={name}:{DATA}"]
+        docker("run", "--detach", f"--name={name}", *options, image)
+        cleanup.callback(docker, "rm", "--force", name)
 
-        fill(connect(name))
-        docker("kill", name)
+        fill(name)
+        if disk:
+            cut_power(name, disk)
+        else:
+            docker("kill", name)
         docker("start", name)
         channel = connect(name)
         for queue in QUEUES:
@@ -82,4 +118,4 @@ def main(image: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(sys.argv[1], loses_power="--power" in sys.argv)

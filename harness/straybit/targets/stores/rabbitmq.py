@@ -64,13 +64,15 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
     settings_type = RabbitSettings
     kinds = QUEUE_KINDS
 
+    _is_consumer = False
     _subscription = ""
     _last_tag: int | None = None
     """That of the last message which `receive` has returned, until it is acknowledged."""
 
     def _open(self) -> Channel:
         settings = self.settings
-        channel = Channel(self._open_socket(), self.timeout_s)
+        # Other connections rest in a pool, and the server logs missed heartbeats as errors.
+        channel = Channel(self._open_socket(), self.timeout_s, has_heartbeats=self._is_consumer)
         self._cleanup.callback(channel.close)
         try:
             channel.log_in(settings.user or GUEST, settings.password or GUEST, vhost=settings.vhost)
@@ -123,6 +125,7 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
 
     def receive(self, topic: str) -> list[Message]:
         """See BrokerConnection. After any error, it subscribes again on a new connection."""
+        self._is_consumer = True
         if self._subscription != topic:
             self._disconnect()
         with self._request() as channel:
@@ -160,7 +163,10 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
         """See Driver."""
         self.require_login()
         status = node_status(self.node, self.run.topics.current or "", vhost=self.settings.vhost)
-        members = max(status.members, len(self.run.nodes))  # it may not have joined them yet
+        described = len(self.run.nodes)
+        if status.reached > described:  # the queue could be where no fault reaches it
+            raise OSError(f"its cluster has {status.reached} nodes, but `nodes` names {described}")
+        members = max(status.members, described)  # it may not have joined them yet
         if 2 * status.reached <= members:
             raise OSError(f"its part of the cluster has only {status.reached} of {members} nodes")
         if status.alarms:

@@ -53,7 +53,8 @@ class Delivery(NamedTuple):
 class Channel:
     """Each call takes at most `timeout_s`. After any error but a refusal, it can only be closed."""
 
-    def __init__(self, sock: socket.socket, timeout_s: float) -> None:
+    def __init__(self, sock: socket.socket, timeout_s: float, *, has_heartbeats: bool) -> None:
+        self._heartbeat_s = HEARTBEAT_S if has_heartbeats else 0
         self._socket = sock
         self._timeout_s = timeout_s
         self._deadline = self._sent_at = self._received_at = time.monotonic()
@@ -78,7 +79,7 @@ class Channel:
         self._send(spec.Connection.StartOk(_CLIENT, "PLAIN", f"\0{user}\0{password}"), _CONNECTION)
         frame_bytes = self._expect(spec.Connection.Tune).frame_max or spec.FRAME_MAX_SIZE
         self._max_body_bytes = frame_bytes - spec.FRAME_HEADER_SIZE - spec.FRAME_END_SIZE
-        self._send(spec.Connection.TuneOk(_CHANNEL, frame_bytes, HEARTBEAT_S), _CONNECTION)
+        self._send(spec.Connection.TuneOk(_CHANNEL, frame_bytes, self._heartbeat_s), _CONNECTION)
         self._send(spec.Connection.Open(vhost), _CONNECTION)
         self._expect(spec.Connection.OpenOk)
         self._is_open = True
@@ -145,6 +146,8 @@ class Channel:
         self._start_timer(self._timeout_s)
         while self._read(0):
             self._time_left_s()
+        if not self._heartbeat_s:
+            return
         now = time.monotonic()
         if now - self._received_at > 2 * HEARTBEAT_S:
             raise TimeoutError("the server sends no heartbeat")

@@ -1,10 +1,11 @@
-# Three nodes of RabbitMQ with a password. Its schedulers do not busy-wait by default.
+# Three nodes of RabbitMQ with a password. Each has one unbound scheduler, as they share few cores.
 x-node: &node
   image: straybit-store:rabbitmq
   environment:
     RABBITMQ_DEFAULT_USER: shop
     RABBITMQ_DEFAULT_PASS: tulip-7Hq2
     RABBITMQ_ERLANG_COOKIE: shared-by-the-nodes
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: +S 1:1 +stbt u
   configs: [{source: peers, target: /etc/rabbitmq/rabbitmq.conf}]
   dns: 127.0.0.1
 

@@ -165,7 +165,12 @@ def test_a_queue_is_gone_only_if_all_nodes_say_so(scripted, peer_status, is_drai
 
 @pytest.mark.parametrize(
     ("counts", "reason"),
-    [("3,1,0,0", "only 1 of 3 nodes"), ("3,3,1,0", "blocks publishers"), ("3,3,0,1", "replica")],
+    [
+        ("3,1,0,0", "only 1 of 3 nodes"),
+        ("3,3,0,0", "`nodes` names 1"),
+        ("1,1,1,0", "blocks publishers"),
+        ("1,1,0,1", "replica"),
+    ],
 )
 def test_a_node_that_answers_may_be_unhealthy(scripted, counts, reason):
     """The error says why."""

@@ -1,0 +1,79 @@
+"""Two commands give true verdicts on RabbitMQ."""
+
+import re
+import sys
+
+import pytest
+
+from ..init.drafting import (
+    FAILOVER,
+    KILL,
+    POWER,
+    ROOT,
+    ROT,
+    STORM,
+    WRITE,
+    assert_verdicts,
+    draft_suite,
+    prepare,
+    run_suite,
+    write_certificates,
+)
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
+
+INTACT = "passed (MASKED|DETECTED)"
+LOST = "failed (SILENT|NOTICED) .*acknowledged message"
+
+
+def expect(project, patterns):
+    """Run these tests of the draft, and return the output."""
+    output, verdicts = run_suite(project, project.folder / "report", "-k", " or ".join(patterns))
+    print(output)
+    assert_verdicts(verdicts, patterns, output)
+    return output
+
+
+def test_the_drafted_suite_tells_the_truth(project):
+    """A quorum queue on three nodes loses nothing."""
+    draft_suite(project, "rabbitmq", is_running=False)
+    assert "replicas: 3" in project.description.read_text()
+
+    patterns = {KILL: INTACT, FAILOVER: INTACT, POWER: INTACT, STORM: "passed"}
+    expect(project, patterns | {ROT: INTACT, WRITE: INTACT})
+
+
+def test_a_classic_queue_keeps_only_persistent_messages(project):
+    """Even those do not survive a power failure, as they do in a quorum queue."""
+    draft_suite(project, "rabbitmq-alone", is_running=False)
+    project.edit("queue_type: quorum", "queue_type: classic")
+    output = expect(project, {KILL: INTACT, POWER: LOST})
+    assert "`queue_type: quorum`" in output
+
+    project.edit("persistent: true", "persistent: false")
+    output = expect(project, {KILL: LOST})
+    assert "`persistent: true`" in output
+
+
+def test_version_3_with_tls_and_a_login_in_its_file(project):
+    """The draft finds the port, the user and the virtual host."""
+    write_certificates(project.folder / "tls")
+    draft_suite(project, "rabbitmq-tls", is_running=False)
+    assert "tls: true" in project.description.read_text()
+    expect(project, {KILL: INTACT})
+
+
+@pytest.mark.parametrize(
+    ("option", "lost"), [("", "0"), ("--power", "[1-9]")], ids=["kill", "power"]
+)
+def test_the_losses_need_no_straybit(project, option, lost):
+    """The example has only a plain client and Docker."""
+    project.compose_file.write_text(prepare(project, "rabbitmq-alone"))
+    script = ROOT / "examples" / "brokers" / "rabbitmq_restart.py"
+
+    output = project.run(f"{sys.executable} {script} straybit-store:rabbitmq {option}")
+
+    print(output)
+    assert "classic, transient: lost 500 of 500" in output
+    assert re.search(f"classic, persistent: lost {lost}", output)
+    assert "quorum: lost 0 of 500" in output
