@@ -1,4 +1,4 @@
-# Three brokers for acks.py. They meet on `peers`, and clients use the published ports.
+# Three brokers for the scripts. They meet on `peers`, and clients use the published ports.
 x-node: &node
   image: ${KAFKA_IMAGE:-straybit-store:kafka}
   dns: 127.0.0.1
