@@ -260,6 +260,17 @@ def test_a_delivery_counts_although_its_acknowledgement_failed(broker):
     run(broker, Unanswered).expect_recovered()
 
 
+def test_a_probe_after_the_audit_does_not_replace_it(broker):
+    """Bit rot reads a few messages once more at the end of its trial."""
+    with broker.serve(Log):
+        hold(broker)
+        (topic,) = broker.cluster._workloads.current.unique_values()
+        reading, _ = topic.probe("gossip-1", topic.acknowledged[:3])
+
+    assert reading.is_complete
+    assert topic.findings().intact == set(topic.acknowledged)
+
+
 def test_a_pass_needs_messages_from_during_or_after_the_fault(broker):
     """Without them, the same history has no verdict."""
     history = run(broker, Log).history

@@ -147,7 +147,7 @@ class ComposeSystem(InstrumentedSystem):
     def _record_baseline(self) -> None:
         if problems := self._await_health():
             raise TargetError(
-                f"The application did not work within {START_TIMEOUT_S:g} s, "
+                f"The application did not work within {self._start_timeout_s():g} s, "
                 f"without any fault: {problems[0]}"
             )
         states = []
@@ -176,7 +176,12 @@ class ComposeSystem(InstrumentedSystem):
         if not problems or self.limits_reached(began):
             return problems
         announce(f"Waiting for the application: {problems[0]}")
-        return await_no_problems(probe, LIVE, START_TIMEOUT_S - SILENT_WAIT_S, every_s=START_POLL_S)
+        timeout_s = self._start_timeout_s() - SILENT_WAIT_S
+        return await_no_problems(probe, LIVE, timeout_s, every_s=START_POLL_S)
+
+    def _start_timeout_s(self) -> float:
+        stores = filter(None, map(self._services.known_store, self._services.names))
+        return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
     def try_uploads(self) -> list[str]:
         """Probe the known servers behind each S3 endpoint, and return the failures."""
@@ -286,7 +291,7 @@ class ComposeSystem(InstrumentedSystem):
                 return absent
             return self.health.failures() or self.try_uploads() or self._try_reads()
 
-        timeout_s = SILENT_WAIT_S if is_stopping() else START_TIMEOUT_S
+        timeout_s = SILENT_WAIT_S if is_stopping() else self._start_timeout_s()
         return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
 
     def _try_reads(self) -> list[str]:

@@ -21,6 +21,7 @@ from straybit.chaos.history.operations import (
     Receive,
     Send,
     StoreLayout,
+    TrialStage,
 )
 
 Place = tuple[int, int]
@@ -67,7 +68,8 @@ class TopicFindings:
 
     def _in_audit(self, operations: Iterable[Operation]) -> list[Operation]:
         began = self.layout.last_audit or math.inf
-        return [one for one in operations if one.invoked > began and one.completed]
+        audits = (one for one in operations if one.stage is TrialStage.RECOVERY)
+        return [one for one in audits if one.invoked > began and one.completed]
 
     @cached_property
     def _readings(self) -> dict[str, list[Operation]]:
