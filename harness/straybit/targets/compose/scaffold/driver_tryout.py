@@ -7,6 +7,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import replace
+from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
@@ -62,7 +63,8 @@ class DriverTryout:
         Without the user's `own` settings, it tries those that the store's facts suggest.
         """
         if (nodes := tuple(sorted(names))) not in self._tried:
-            tried, driven = self._log_in([own] if own else list(self._candidates(nodes)))
+            candidates = [own] if own else list(self._candidates(nodes))
+            tried, driven = self._log_in(candidates, self._start_timeout_s(nodes))
             if driven is not None:
                 self._cleanup.callback(self._remove_data, driven)
                 tried = replace(tried, error=self._write_and_read(driven))
@@ -81,7 +83,7 @@ class DriverTryout:
                     yield f"{name} is unhealthy: {reason}"
 
         problems = await_no_problems(
-            find_unhealthy, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S
+            find_unhealthy, LIVE, self._start_timeout_s(names), every_s=RETRY_INTERVAL_S
         )
         has_leader = len(driven.containers) > 1 and driven.has_leader()
         return replace(
@@ -99,6 +101,11 @@ class DriverTryout:
     def close(self) -> None:
         """Remove the data, and close the connections."""
         self._cleanup.close()
+
+    def _start_timeout_s(self, names: Collection[str]) -> float:
+        """A store may take as long for its first start as for a recovery."""
+        stores = [self._matches[name].store for name in names if name in self._matches]
+        return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
     def _remove_data(self, driven: DrivenStore) -> None:
         if left := driven.remove_data():
@@ -143,7 +150,8 @@ class DriverTryout:
         texts = [match.variables.get("port"), *map(environment.get, match.store.port_variables)]
         return _first_port(texts)
 
-    def _log_in(self, candidates: Sequence[_Named]) -> _Result:
+    def _log_in(self, candidates: Sequence[_Named], timeout_s: float) -> _Result:
+        """Once a node has turned a login down, the others only get the usual time to start."""
         results: list[_Result] = []
 
         def try_in_turn() -> list[str]:
@@ -154,7 +162,14 @@ class DriverTryout:
                     return []
             return ["no login"]
 
-        if await_no_problems(try_in_turn, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S):
+        def has_answer() -> bool:
+            return any(tried.is_rejected or tried.is_unsupported for tried, _ in results)
+
+        retry = partial(await_no_problems, try_in_turn, LIVE, every_s=RETRY_INTERVAL_S)
+        problems = retry(timeout_s, give_up=has_answer)
+        if problems and has_answer():
+            problems = retry(START_TIMEOUT_S)
+        if problems:
             return min(results, key=lambda result: _vagueness(result[0]))
         if len(results) > 1:  # the first ones may have failed only because a node was starting
             working = results[-1]
