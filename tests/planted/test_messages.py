@@ -99,6 +99,25 @@ def test_a_value_that_nobody_sent_is_found_in_one_copy(broker):
         run(broker, Log, lambda: broker.copies["gossip-2"].update({broker.skip_offset(): b"hello"}))
 
 
+@pytest.mark.parametrize("node", ["gossip-1", "gossip-2", "gossip-3"])
+def test_a_changed_copy_in_a_queue_is_consumed_where_the_flip_arrived(broker, node):
+    """Any other node would deliver the right value."""
+    damaged = set()
+
+    class OwnCopy(Queue):
+        def receive(self, topic):
+            values = [value for _, value in super().receive(topic)]
+            return [b"wrong" if (self.node, value) in damaged else value for value in values]
+
+    def flip():
+        damaged.add((node, max(broker.waiting)[1]))
+        (workload,) = broker.cluster._workloads.current
+        workload.follow_flip(node)
+
+    with pytest.raises(TrialFailed, match="nobody sent: 'wrong', in a delivery"):
+        run(broker, OwnCopy, flip)
+
+
 def test_two_values_at_one_offset_are_harm_without_any_loss(broker):
     """A consumer has got a message that was never committed."""
 

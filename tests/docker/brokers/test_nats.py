@@ -18,6 +18,7 @@ from ..init.drafting import (
     prepare,
     run_suite,
     with_images,
+    write_certificates,
 )
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
@@ -25,6 +26,20 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
 INTACT = "passed (MASKED|DETECTED)"
 LOST = "failed (SILENT|NOTICED) .*(missing in the cop|lacked acknowledged)"
 WRONG = "failed (SILENT|SPREAD) .*nobody sent"
+
+OTHER_DISK_TESTS = """\
+from straybit import EmptyDisk, FullDisk
+
+
+def test_empty(cluster):
+    with cluster.trial(EmptyDisk("nats-1")) as trial:
+        trial.watch(1)
+
+
+def test_full(cluster):
+    with cluster.trial(FullDisk("nats-1")) as trial:
+        trial.watch(1)
+"""
 
 
 def test_a_killed_leader_loses_no_message(project, tmp_path):
@@ -82,6 +97,32 @@ def test_a_single_server_that_always_syncs_survives_a_power_failure(project, tmp
     output, verdicts = run_suite(project, tmp_path / "report", "-k", POWER)
 
     assert_verdicts(verdicts, {POWER: INTACT}, output)
+
+
+def test_tls_between_the_servers_stops_a_changed_write(project, tmp_path):
+    """That is the remedy which the drafted suite names."""
+    write_certificates(project.folder / "tls")
+    pair = "cert_file: /tls/server.pem, key_file: /tls/server.pem"
+    settings = f"cluster {{tls {{{pair}, ca_file: /tls/ca.pem, insecure: true}}}}"
+    (project.folder / "tls" / "nats.conf").write_text(settings)
+    text = prepare(project, "nats").replace("--jetstream", "-c /tls/nats.conf --jetstream")
+    project.compose_file.write_text(text.replace("  dns:", "  volumes: [./tls:/tls:ro]\n  dns:"))
+    project.init()
+
+    output, verdicts = run_suite(project, tmp_path / "report", "-k", WRITE)
+
+    assert_verdicts(verdicts, {WRITE: INTACT}, output)
+
+
+def test_a_lost_disk_and_a_full_one_have_verdicts(project, tmp_path):
+    """`init` drafts no test of these. A server may turn JetStream off until its next start."""
+    draft_suite(project, "nats", is_running=False)
+    project.tests.write_text(OTHER_DISK_TESTS)
+
+    output, verdicts = run_suite(project, tmp_path / "report", "--straybit-budgets=recovered=20s")
+
+    after_full_disk = f"{INTACT}|{LOST}|failed DEGRADED"
+    assert_verdicts(verdicts, {"test_empty": INTACT, "test_full": after_full_disk}, output)
 
 
 def test_a_server_without_jetstream_is_refused_by_name(project):

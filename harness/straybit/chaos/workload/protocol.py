@@ -176,6 +176,9 @@ class Workload(ABC):
         """Write the `values` that a flip is waiting for."""
         self.write_now()
 
+    def follow_flip(self, receiver: str) -> None:  # noqa: B027 - optional
+        """Read those values through the node that has got the flip, if the audit may not."""
+
     def rushing(self) -> AbstractContextManager[None]:
         """Return a context manager for the time of a kill, in which it may work harder."""
         return nullcontext()

@@ -58,10 +58,8 @@ from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 
-START_TIMEOUT_S = 60.0
-"""How long nodes may take to become healthy, at the start and between tests."""
 SILENT_WAIT_S = 10.0
-"""After this part of that time, the user is told what is missing."""
+"""If the nodes are not healthy after this long, the user is told what is missing."""
 START_POLL_S = 0.3
 CALL_TIMEOUT_S = 300.0
 """Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
@@ -147,7 +145,7 @@ class ComposeSystem(InstrumentedSystem):
     def _record_baseline(self) -> None:
         if problems := self._await_health():
             raise TargetError(
-                f"The application did not work within {self._start_timeout_s():g} s, "
+                f"The application did not work within {self._services.start_timeout_s:g} s, "
                 f"without any fault: {problems[0]}"
             )
         states = []
@@ -176,12 +174,8 @@ class ComposeSystem(InstrumentedSystem):
         if not problems or self.limits_reached(began):
             return problems
         announce(f"Waiting for the application: {problems[0]}")
-        timeout_s = self._start_timeout_s() - SILENT_WAIT_S
+        timeout_s = self._services.start_timeout_s - SILENT_WAIT_S
         return await_no_problems(probe, LIVE, timeout_s, every_s=START_POLL_S)
-
-    def _start_timeout_s(self) -> float:
-        stores = filter(None, map(self._services.known_store, self._services.names))
-        return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
     def try_uploads(self) -> list[str]:
         """Probe the known servers behind each S3 endpoint, and return the failures."""
@@ -291,7 +285,7 @@ class ComposeSystem(InstrumentedSystem):
                 return absent
             return self.health.failures() or self.try_uploads() or self._try_reads()
 
-        timeout_s = SILENT_WAIT_S if is_stopping() else self._start_timeout_s()
+        timeout_s = SILENT_WAIT_S if is_stopping() else self._services.start_timeout_s
         return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
 
     def _try_reads(self) -> list[str]:

@@ -103,6 +103,7 @@ def start_compose(
                 return system
 
             with _own_data(host) as removal:
+                session.services.list_processes()  # some stores get longer to start
                 try_description(host, skips_blanks=skips_blanks)
                 for store in host.driven:
                     removal.callback(_remove_keys, host, store)

@@ -49,6 +49,8 @@ def _why_unchecked(logs: Sequence[TopicFindings], fault_at: float) -> str:
     for topic in logs:
         if not topic.copies:
             return f"the log of {topic.layout.name} was not read to its end"
+        if len(topic.gone) == len(topic.owed):
+            return "the log has none of the messages"
         if not has_met_fault(topic, fault_at):
             return "no message was acknowledged during or after the fault"
     return "" if logs else "a queue has no offsets, and may deliver a message again"

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 
 from straybit.chaos.checkers.ledger import describe_origin
 from straybit.chaos.checkers.messages.topic import Place, TopicFindings
-from straybit.chaos.history.operations import Operation, Receive, Send
+from straybit.chaos.history.operations import Operation, ReadLog, Receive, Send
 
 
 def count_of(count: int, noun: str) -> str:
@@ -28,7 +28,10 @@ def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
 
     if topic.strays:
         value, operations = next(iter(topic.strays.items()))
-        witnesses = ", ".join(sorted({_witness(topic, one) for one in operations}))
+        readers = sorted({one.node for one in operations if isinstance(one.request, ReadLog)})
+        places = ["a delivery"] if value in topic.delivered else []
+        places += [_describe_copies(topic, readers)] if readers else []
+        witnesses = " and in ".join(places)
         yield f"{count_of(len(topic.strays), 'value')} that nobody sent: {value}, in {witnesses}"
     if keys := set[str]().union(*topic.missing.values()):
         verb = "is" if len(keys) == 1 else "are"

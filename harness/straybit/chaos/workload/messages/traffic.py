@@ -25,6 +25,8 @@ LIGHT_RESERVE = 10
 """How far the consumers of a queue stay behind, with and without a load."""
 POLL_PAUSE_S = 0.02
 RETRY_PAUSE_S = 0.3
+FAVOUR_S = 2.0
+"""A consumer stays alone for this long after it last got one of the messages that it is after."""
 
 
 class Producers:
@@ -115,6 +117,9 @@ class Consumers:
         self.last_error: Exception | None = None
         self._topic = topic
         self._pacer: Pacer | None = None
+        self._favourite = ""
+        self._favoured_keys: set[str] = set()
+        self._favoured_until = -math.inf
 
     def start(self) -> None:
         """Join the group; safe to call twice."""
@@ -131,9 +136,23 @@ class Consumers:
         if pacer is not None:
             pacer.close()
 
+    def favour(self, node: str) -> None:
+        """Let only the consumer of one node take the messages that are waiting now."""
+        self._favourite = node
+        self._favoured_keys = set(self._topic.ledger.awaited)
+        self._favoured_until = self._topic.clock.now() + FAVOUR_S
+
+    def _has_turn(self, node: str) -> bool:
+        awaited, now = self._topic.ledger.awaited, self._topic.clock.now()
+        if self._favoured_keys and now < self._favoured_until:
+            if not self._favoured_keys <= awaited:
+                self._favoured_keys &= awaited
+                self._favoured_until = now + FAVOUR_S
+            return node == self._favourite
+        return self.is_draining or not self.reserve or len(awaited) > self.reserve
+
     def _consume(self, node: str, consumer: BrokerConnection) -> float:
-        is_at_reserve = bool(self.reserve) and len(self._topic.ledger.awaited) <= self.reserve
-        if self.must_wait() or (is_at_reserve and not self.is_draining):
+        if self.must_wait() or not self._has_turn(node):
             return POLL_PAUSE_S
         try:
             self._topic.consume(node, consumer)

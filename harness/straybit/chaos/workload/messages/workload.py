@@ -100,6 +100,12 @@ class Messages(Workload):
         """See Workload."""
         self.topic.write_through(self.layout.writers)
 
+    def follow_flip(self, receiver: str) -> None:
+        """See Workload. A queue delivers each message once, and so from only one of its copies."""
+        for node in self.layout.writers if self.layout.is_queue else ():
+            if node in (receiver, f"{receiver}#1"):  # the first replica has both names
+                self._consumers.favour(node)
+
     @property
     def is_probe(self) -> bool:
         """See Workload."""

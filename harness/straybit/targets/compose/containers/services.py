@@ -35,6 +35,7 @@ MAX_LINES_AFTER_EXIT = 200
 """How many lines to read from the end of a log to find the last line before an exit."""
 RESET_TIMEOUT_S = 300.0
 """The time limit of `reset`, which may build a whole database."""
+START_TIMEOUT_S = 60.0
 
 
 class ComposeServices(ComposeContainers):
@@ -81,13 +82,19 @@ class ComposeServices(ComposeContainers):
         super().close()
 
     def list_processes(self) -> None:
-        """Update `processes`. Call this while all nodes work."""
+        """Update `processes`. A node that is still starting may not show its server."""
         engine = self.application.engine
         self.processes = {name: command_lines(engine, self.details[name]) for name in self.names}
 
     def known_store(self, name: str) -> KnownStore | None:
         """Return the store that runs in a container."""
         return store_in(self.processes.get(name, ()))
+
+    @property
+    def start_timeout_s(self) -> float:
+        """How long the nodes may take to work after a start without any fault."""
+        stores = filter(None, map(self.known_store, self.names))
+        return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
     def login_source(self, name: str) -> LoginSource:
         """Return the variables, the command and the files of a container."""

@@ -22,9 +22,8 @@ from straybit.targets.stores.driver import LoginError, UnsupportedServerError
 
 INSTALL_TIMEOUT_S = 5.0
 """How long a container may take to get a program, which its own command may be installing."""
-LOGIN_TIMEOUT_S = 60.0
 REJECTION_TIMEOUT_S = 15.0
-"""How long a node may take to answer its driver, and how long it may reject the login."""
+"""How long a node may reject the login."""
 LOGIN_INTERVAL_S = 0.3
 
 _PRINT_MISSING = 'for program in {}; do command -v "$program" >/dev/null || echo "$program"; done'
@@ -50,10 +49,11 @@ def try_description(host: ComposeHost, *, skips_blanks: bool) -> None:
     if without_keys and skips_blanks and _leave_out(host, without_keys):
         without_keys = {}
     refuse([*without_keys.values(), *missing])
-    refuse(list(filter(None, map(_await_login, host.driven))))
+    failures = (_await_login(store, host.services.start_timeout_s) for store in host.driven)
+    refuse(list(filter(None, failures)))
 
 
-def _await_login(store: DrivenStore) -> str:
+def _await_login(store: DrivenStore, timeout_s: float) -> str:
     """Return why a node does not answer its driver. A job may still be creating the user."""
     began = LIVE.now()
     errors: dict[str, OSError] = {}
@@ -66,7 +66,7 @@ def _await_login(store: DrivenStore) -> str:
         )
         return not errors or (is_rejected and LIVE.now() - began > REJECTION_TIMEOUT_S)
 
-    LIVE.wait_until(is_decided, LOGIN_TIMEOUT_S, every_s=LOGIN_INTERVAL_S)
+    LIVE.wait_until(is_decided, timeout_s, every_s=LOGIN_INTERVAL_S)
     return store.explain_login(errors) if errors else ""
 
 

@@ -329,6 +329,8 @@ class SuiteDraft:
         group = self._description.group_of(readers or cluster.services)
         if not (has_commands or self._seen.stores_objects(cluster)):
             self._omit(fault, cluster, _NO_WORKLOAD)
+        elif has_commands and len(self._seen.nodes_of(_with_data(cluster))) == 1:
+            self._omit(fault, cluster, "only one of its nodes keeps data")
         elif group is None:
             self._omit(fault, cluster, "no entry of `groups` has these services")
         else:
