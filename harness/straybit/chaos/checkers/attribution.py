@@ -61,9 +61,14 @@ def receiver_of(receipt: Receipt) -> str:
     return callee if receipt.direction == Direction.UP else caller
 
 
+def receiving_node(receipt: Receipt) -> str:
+    """Like `receiver_of`, without any port."""
+    return receiver_of(receipt).partition(PORT_SEPARATOR)[0]
+
+
 def is_by_receiver(notice: Notice, receipt: Receipt) -> bool:
     """Return whether a notice comes from the service that got a message, on any port or replica."""
-    node = receiver_of(receipt).partition(PORT_SEPARATOR)[0]
+    node = receiving_node(receipt)
     return notice.service in (node, node.partition("#")[0])
 
 

@@ -17,7 +17,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from straybit.chaos.checkers.attribution import receiver_of
+from straybit.chaos.checkers.attribution import receiving_node
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.link_fault import LinkFault
 from straybit.chaos.instruments import InstrumentedSystem
@@ -99,7 +99,7 @@ class WriteFlip(LinkFault):
         receipts = super().receipts()
         if receipts and self.selects_messages:
             for writer in self._writers:
-                writer.follow_flip(receiver_of(receipts[0]))
+                writer.follow_flip(receiving_node(receipts[0]))
         self.selects_messages = not receipts
         if not receipts:
             return []
