@@ -24,6 +24,7 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
 INTACT = "passed (MASKED|DETECTED)"
 LOST = "failed (SILENT|NOTICED) .*acknowledged message"
+WRONG = "failed (SILENT|SPREAD) .*nobody sent"
 
 
 def expect(project, patterns):
@@ -35,12 +36,12 @@ def expect(project, patterns):
 
 
 def test_the_drafted_suite_tells_the_truth(project):
-    """A quorum queue on three nodes loses nothing."""
+    """A quorum queue on three nodes loses nothing, but has no checksum between them."""
     draft_suite(project, "rabbitmq", is_running=False)
     assert "replicas: 3" in project.description.read_text()
 
     patterns = {KILL: INTACT, FAILOVER: INTACT, POWER: INTACT, STORM: "passed"}
-    expect(project, patterns | {ROT: INTACT, WRITE: INTACT})
+    expect(project, patterns | {ROT: "passed DETECTED .*wal-checksum", WRITE: WRONG})
 
 
 def test_a_classic_queue_keeps_only_persistent_messages(project):

@@ -14,7 +14,12 @@ from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.targets.stores.broker import MAX_COPIES, BrokerDriver
 from straybit.targets.stores.driver import FollowerError, LoginError
 from straybit.targets.stores.rabbitmq_channel import Channel, ClosedError
-from straybit.targets.stores.rabbitmq_status import QueueStatus, node_status, queue_status
+from straybit.targets.stores.rabbitmq_status import (
+    QueueStatus,
+    node_status,
+    queue_status,
+    save_queue_names,
+)
 from straybit.targets.stores.settings import StoreSettings
 
 PREFETCH = 50
@@ -111,6 +116,8 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
         request = spec.Queue.Declare(queue=topic, durable=True, arguments=arguments)
         with self._request() as channel:
             channel.call(request, spec.Queue.DeclareOk)
+        if self.settings.queue_type == "quorum":
+            save_queue_names(self.node)
 
     def remove_topic(self, topic: str) -> None:
         """See BrokerConnection."""

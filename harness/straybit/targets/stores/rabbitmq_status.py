@@ -2,8 +2,8 @@
 
 Theory of operation.
 The management plugin is optional, and its counts, like those of `list_queues`, are seconds old.
-So the node evaluates an expression, which changes nothing. `rabbitmqctl eval` can always send
-that, but starts a virtual machine each time. Erlang's small `erl_call` is tried first.
+So the node evaluates an expression. `rabbitmqctl eval` can always send that,
+but starts a virtual machine each time. Erlang's small `erl_call` is tried first.
 """
 
 from __future__ import annotations
@@ -72,6 +72,11 @@ case rabbit_amqqueue:lookup(Name) of
     end
 end
 """
+_SAVE_NAMES = """
+#{names := #{directory_rev := Table}} = ra_system:fetch(quorum_queues),
+rpc:multicall(dets, sync, [Table], Timeout),
+{answer, saved}
+"""
 _RESULT = re.compile(r"\{(answer|problem),([\w\s,]+)\}")
 
 
@@ -108,6 +113,15 @@ def queue_status(node: StoreNode[Any], queue: str, *, vhost: str) -> QueueStatus
         return None
     is_led_here, messages = fields
     return QueueStatus(is_led_here == "true", int(messages))
+
+
+def save_queue_names(node: StoreNode[Any]) -> None:
+    """Let all nodes save the names of their quorum queues now, and not on a timer. Raises OSError.
+
+    A node that is killed before that forgets its replica of a new queue. An application's queues
+    are older, so that would be a failure which only straybit's queue has.
+    """
+    _evaluate(node, f"Timeout = {QUORUM_TIMEOUT_MS}, {_SAVE_NAMES}")
 
 
 def _variables(queue: str, vhost: str) -> str:
