@@ -38,6 +38,8 @@ class Broker:
 
 
 class BareQueue:
+    prefetch = 3
+
     def __init__(self, broker, node):
         self.broker = broker
         self.node = node
@@ -52,7 +54,7 @@ class BareQueue:
     def receive(self, topic):
         broker, now = self.broker, self.broker.clock.now()
         due = [message for message, at in broker.waiting.items() if at <= now]
-        self.received = due[:3] if broker.is_delivering else []
+        self.received = due[: self.prefetch] if broker.is_delivering else []
         broker.waiting.update(dict.fromkeys(self.received, now + REDELIVERY_S))
         return self.received
 

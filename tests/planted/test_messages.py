@@ -72,6 +72,15 @@ def test_a_stored_message_that_the_group_skips_is_lost(broker):
         with_sends(broker, Log, skip)
 
 
+def test_a_loss_in_a_drained_queue_does_not_wait_for_the_budget(broker):
+    """That of RabbitMQ is two minutes."""
+    broker.cluster._trials.budgets = {"recovered": 120}
+    began = broker.clock.now()
+    with pytest.raises(TrialFailed, match="reached no consumer"):
+        with_sends(broker, Queue, lambda _: None)
+    assert broker.clock.now() - began < 20
+
+
 def test_a_queue_always_has_something_to_lose(broker):
     """Consumers that kept up would have left it empty."""
 
@@ -146,6 +155,19 @@ def test_a_copy_that_cannot_be_read_is_neither_lost_nor_intact(broker):
     """That node has not recovered."""
     with pytest.raises(TrialFailed, match="did not recover.*gossip-2 cannot be read"):
         run(broker, Log, lambda: broker.copies.pop("gossip-2"))
+
+
+@both
+def test_a_repair_by_hand_finds_a_loss(broker, client):
+    """The workload begins with the kill."""
+    cluster = broker.cluster
+    with broker.serve(client):
+        cluster.kill("gossip-1")
+        broker.next_sends.append(lambda _: broker.skip_offset())
+        broker.clock.pause(1)
+        with pytest.raises(TrialFailed, match=r"1 of \d+ acknowledged messages"):
+            with cluster.expect_recovery(within_s=5):
+                cluster.restart("gossip-1")
 
 
 def test_harm_is_not_blamed_on_the_next_trial(broker):
@@ -241,6 +263,16 @@ def test_a_message_may_come_after_all_later_ones_and_a_silence(broker, client):
         trial.expect_recovered(within_s=4)
     if client is Log:
         trial.expect_in_order()
+
+
+def test_consumers_that_take_one_message_at_a_time_keep_up_with_a_load(broker):
+    """A backlog of straybit's own making would look like a late recovery."""
+
+    class OneByOne(Queue):
+        rate = 1000
+        prefetch = 1
+
+    run(broker, OneByOne).expect_recovered()
 
 
 def test_a_redelivery_is_no_duplicate(broker):

@@ -166,10 +166,13 @@ class TopicFindings:
 
     @cached_property
     def undelivered(self) -> set[str]:
-        """The owed keys that no consumer has got, unless other harm explains that."""
+        """The owed keys that no consumer has got in time, unless other harm explains that."""
         batches = (messages for request, messages in self._due() if not request.was_delivered)
         keys = {message.key for messages in batches for message in messages}
-        keys -= self.delivered | self.gone | self.changed
+        keys -= self.gone | self.changed
+        for delivery in self.deliveries:
+            if delivery.invoked < (self.layout.overdue_from or math.inf):
+                keys.difference_update(message.key for message in delivery.messages)
         if self.layout.is_queue and len(keys) <= len(self.strays):
             return set()
         return keys
@@ -177,7 +180,8 @@ class TopicFindings:
     @property
     def dropped(self) -> set[str]:
         """The `undelivered` keys, if the broker says that it has nothing left."""
-        return self.undelivered if self.backlog and self.backlog.is_end else set()
+        is_drained = self.backlog is not None and self.backlog.is_end
+        return self.undelivered - self.delivered if is_drained else set()
 
     @cached_property
     def lost(self) -> set[str]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from msgspec.structs import replace
+
 from straybit.chaos.checkers.ledger import describe_origin
 from straybit.chaos.checkers.messages.topic import Place, TopicFindings
 from straybit.chaos.history.operations import Operation, ReadLog, Receive, Send
@@ -24,7 +26,9 @@ def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
     """Yield a line for each rule that the broker has broken."""
 
     def origin(keys: Collection[str]) -> str:
-        return describe_origin((topic.sent[key] for key in keys), fault_at)
+        """Name a lost message, which need not be the first of its batch."""
+        sends = (replace(topic.sent[key], request=Send(key)) for key in sorted(keys))
+        return describe_origin(sends, fault_at)
 
     if topic.strays:
         value, operations = next(iter(topic.strays.items()))

@@ -2,8 +2,8 @@
 
 Theory of operation.
 Silence does not show that nothing more will come, and neither does a marker: a broker may deliver
-an earlier message much later. So the audit ends early only once it has seen all that is owed.
-Otherwise it uses up its budget, closes the consumers, and asks the broker what is left.
+an earlier message much later. So the audit goes on until it has seen all that is owed, the broker
+says that a queue has nothing left, or the budget is used up.
 """
 
 from __future__ import annotations
@@ -20,6 +20,8 @@ from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.stores.broker import ChecksumError
 
 SWEEP_ATTEMPTS = 3
+QUIET_S = 5.0
+"""After each silence of this length, the audit asks whether a queue has anything left."""
 
 
 class TopicAudit:
@@ -29,11 +31,12 @@ class TopicAudit:
         self._topic = topic
         self._consumers = consumers
         self._audit = audit
+        self._asked_at = topic.clock.now()
         self._rejected: set[str] = set()
         layout = topic.layout
         keepers = () if layout.is_queue else layout.readers
         layout.left_down = tuple(node for node in keepers if node in audit.down)
-        layout.last_audit = next_event()
+        layout.last_audit, layout.overdue_from = next_event(), None
         if audit.goes_on:
             layout.owed_until = layout.last_audit
         self._unfinished = {
@@ -64,8 +67,19 @@ class TopicAudit:
         self._unfinished = {
             node: self._unfinished[node] for node in (*findings.missing, *findings.unreadable)
         }
-        is_pending = bool(behind or may_answer or findings.undelivered)
+        may_arrive = findings.undelivered and not self._is_queue_drained(findings)
+        is_pending = bool(behind or may_answer or may_arrive)
         return Owed(lag=list(self._describe_lag(findings)), is_pending=is_pending)
+
+    def _is_queue_drained(self, findings: TopicFindings) -> bool:
+        topic, now = self._topic, self._topic.clock.now()
+        quiet_since = max([self._asked_at, *(one.ended for one in findings.deliveries[-1:])])
+        is_whole = self._audit.has_recovered and not self._audit.down
+        if not (topic.layout.is_queue and is_whole and now >= quiet_since + QUIET_S):
+            return False
+        self._asked_at = now
+        topic.ask_for_backlog(topic.layout.writers)
+        return bool(topic.findings().dropped)
 
     def conclude(self) -> Owed:
         """Read a last time. The producers must rest."""
@@ -76,6 +90,7 @@ class TopicAudit:
         if topic.findings().undelivered:
             self._await_deliveries()
             self._consumers.stop()
+            topic.layout.overdue_from = next_event()
             # A node that was left down may have the rest of a queue.
             topic.ask_for_backlog(() if self._audit.down else topic.layout.writers)
             if self._audit.goes_on:

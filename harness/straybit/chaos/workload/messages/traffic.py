@@ -23,6 +23,7 @@ STORM_SHARE = 0.85
 RESERVE = 500
 LIGHT_RESERVE = 10
 """How far the consumers of a queue stay behind, with and without a load."""
+BUSY_PAUSE_S = 0.001
 POLL_PAUSE_S = 0.02
 RETRY_PAUSE_S = 0.3
 FAVOUR_S = 2.0
@@ -155,8 +156,8 @@ class Consumers:
         if self.must_wait() or not self._has_turn(node):
             return POLL_PAUSE_S
         try:
-            self._topic.consume(node, consumer)
+            count = self._topic.consume(node, consumer)
         except Exception as error:
             self.last_error = error
             return RETRY_PAUSE_S
-        return POLL_PAUSE_S
+        return BUSY_PAUSE_S if count else POLL_PAUSE_S

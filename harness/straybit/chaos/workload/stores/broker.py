@@ -79,7 +79,7 @@ class BrokerConnection(Connection):
     def is_drained(self, topic: str) -> bool:
         """Return whether the broker says that it has nothing left for the group.
 
-        All consumers have been closed. A message that awaits a redelivery is still left.
+        A message that awaits its acknowledgement or a redelivery is still left.
         A topic that no longer exists is drained.
         """
 

@@ -107,13 +107,17 @@ def find_setting(content: str, setting: str) -> str | None:
     *sections, name = map(re.escape, setting.split("."))
     text = re.sub(r"(?m)^[ \t]*#.*", "", content)
     for section in sections:
-        if not (heading := re.search(rf"""(?<![\w-]){section}["']?[ \t]*[:={{\]]""", text)):
+        if not (heading := re.search(rf"""(?<![\w-]){section}["']?[ \t]*(?=[:={{\]])""", text)):
             return None
         text = text[heading.end() :]
     pattern = rf"""(?<![\w-]){name}["']?(?:[ \t]*[:=][ \t]*|[ \t]+){_VALUE}"""
-    if not (values := re.findall(pattern, text)):
+    if not (matches := list(re.finditer(pattern, text))):
         return None
-    with_escapes, quoted, plain = values[0 if sections else -1]
+    match = matches[0 if sections else -1]
+    with_escapes, quoted, plain = match.groups("")
+    line = text[: match.start()].rpartition("\n")[2]
+    if line.count("{") > line.count("}"):  # as in `{user: shop, password: secret}`
+        plain = re.split("[,}]", plain)[0]
     return re.sub(r"\\(.)", r"\1", with_escapes) + str(quoted or plain)
 
 
