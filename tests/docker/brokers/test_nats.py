@@ -115,13 +115,13 @@ def test_tls_between_the_servers_stops_a_changed_write(project, tmp_path):
 
 
 def test_a_lost_disk_and_a_full_one_have_verdicts(project, tmp_path):
-    """`init` drafts no test of these. A server may turn JetStream off until its next start."""
+    """`init` drafts no test of these. On a full disk, a server turns JetStream off."""
     draft_suite(project, "nats", is_running=False)
     project.tests.write_text(OTHER_DISK_TESTS)
 
     output, verdicts = run_suite(project, tmp_path / "report", "--straybit-budgets=recovered=20s")
 
-    after_full_disk = f"{INTACT}|{LOST}|failed DEGRADED"
+    after_full_disk = "failed DEGRADED .*without JetStream"
     assert_verdicts(verdicts, {"test_empty": INTACT, "test_full": after_full_disk}, output)
 
 

@@ -63,7 +63,8 @@ class _Holding:
         self._shown: dict[UniqueValues, set[str]] = {}
         for unique in written:
             if node in unique.layout.readers and unique.shows_copies:
-                self._shown[unique] = unique.kept_keys() - unique.lacked_by(node)
+                kept = unique.kept_keys()
+                self._shown[unique] = kept - unique.lacked_by(node, kept)
         self._in_files: set[str] = set()
         self._owed_to_files: set[str] = set()
         self._not_in_files: set[str] = set()
@@ -101,7 +102,7 @@ class _Holding:
             lacks -= {key for key in store.puts if store.may_have_expired(key, now)}
         for unique, keys in self._shown.items():
             had |= keys
-            lacks |= keys & unique.lacked_by(self._node)
+            lacks |= unique.lacked_by(self._node, keys)
         if not lacks:
             return []
         return [f"{self._node} lacks {len(lacks):,} of the {len(had):,} writes that it had"]

@@ -46,8 +46,8 @@ class UniqueValues(ABC):
         """Return the keys that the store must keep."""
 
     @abstractmethod
-    def lacked_by(self, node: str) -> set[str]:
-        """Read through a node, and return those of them that it does not show."""
+    def lacked_by(self, node: str, keys: set[str]) -> set[str]:
+        """Read through a node, and return those of these kept keys that it does not show."""
 
     def keys_for_rot(self) -> list[str]:
         """Return the keys whose damage a later read would meet."""

@@ -263,9 +263,8 @@ class Topic(UniqueValues):
         """See UniqueValues."""
         return set() if self.layout.is_queue else set(self.acknowledged)
 
-    def lacked_by(self, node: str) -> set[str]:
+    def lacked_by(self, node: str, keys: set[str]) -> set[str]:
         """See UniqueValues."""
-        keys = self.kept_keys()
         reading = self._new_probe(node, keys)
         self.read_each([reading])
         return keys - reading.keys

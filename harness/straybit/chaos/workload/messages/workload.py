@@ -135,9 +135,10 @@ class Messages(Workload):
 
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[str]:
         """See Workload."""
-        sent = self.topic.findings().sent
+        sent = self.topic.findings().sent.items()
+        keys = {key for key, send in sent if send.is_ok and send.ended < since}
         for node in self.layout.replicas:
-            if any(sent[key].ended < since for key in self.topic.lacked_by(node) & sent.keys()):
+            if self.topic.lacked_by(node, keys):
                 yield f"{node} had not caught up"
 
     def begin_audit(self, audit: Audit) -> None:
@@ -155,7 +156,7 @@ class Messages(Workload):
         """See Workload. The audit has left nothing in a queue."""
         findings = self.topic.findings()
         for node in sorted(set(self.layout.replicas) - findings.unreadable.keys()):
-            if lacked := self.topic.lacked_by(node) - findings.lost:
+            if lacked := self.topic.lacked_by(node, self.topic.kept_keys() - findings.lost):
                 yield f"a read through {node} lacks {len(lacked):,} acknowledged messages"
 
     # -- in a storm --------------------------------------------------------------------------------

@@ -239,10 +239,10 @@ class UniqueKeys(UniqueValues):
         """See UniqueValues."""
         return set(self.so_far().promised)
 
-    def lacked_by(self, node: str) -> set[str]:
+    def lacked_by(self, node: str, keys: set[str]) -> set[str]:
         """See UniqueValues."""
         reading = self.read_everywhere(TrialStage.INTERLUDE)[node]
-        return {*reading.missing, *reading.unread}
+        return keys & {*reading.missing, *reading.unread}
 
     def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
         """Read some keys for a probe, and also return all that was listed.

@@ -30,7 +30,19 @@ PART_BYTES = 5 << 20
 MAX_ETAGS = 10_000
 
 _NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/"
-KINDS = frozenset(Kind) - {Kind.SCAN, Kind.GET_MANY, Kind.LEADER}
+KINDS = frozenset(
+    {
+        Kind.ADD,
+        Kind.GET,
+        Kind.PUT,
+        Kind.DELETE,
+        Kind.LIST,
+        Kind.COPY,
+        Kind.MULTIPART,
+        Kind.IF_MATCH,
+        Kind.IF_NONE_MATCH,
+    }
+)
 
 
 def object_store(

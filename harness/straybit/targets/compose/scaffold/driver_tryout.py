@@ -185,7 +185,7 @@ class DriverTryout:
             driven.close()
             reasons = errors.values()
             tried = TriedStore(
-                settings,
+                driven.settings,
                 driven.explain_login(errors),
                 is_rejected=any(isinstance(one, LoginError) for one in reasons),
                 is_unsupported=any(isinstance(one, UnsupportedServerError) for one in reasons),

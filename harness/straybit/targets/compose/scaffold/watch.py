@@ -145,7 +145,9 @@ class _Watch:
         if self._hints.stores or (
             self._drafts_stores and driven_services(self._matches, self._matches)
         ):
-            self._say("Trying the drivers. They write a few keys, and remove them again.")
+            self._say(
+                "Trying the drivers. They write a few keys or messages, and remove them again."
+            )
         if self._hints.write:
             self._say("Storing a few ids with your own `write`.")
         if self._hints.commands["traffic"]:
