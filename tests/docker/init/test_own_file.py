@@ -62,7 +62,7 @@ def test_a_mistake_is_named(read, text, error):
 def test_only_the_drafted_test_skips_itself_without_permission(project):
     """This Redis writes its file only when it stops, and still gets a test of bit rot."""
     project.start(REDIS.format(options=""))
-    assert "They write a few keys, and remove them again" in project.init()
+    assert "They write a few keys or messages, and remove them again" in project.init()
     with project.tests.open("a") as tests:
         tests.write("def test_own_rot(cluster):\n    with cluster.trial(BitRot('db')): pass\n")
 

@@ -9,9 +9,13 @@ import msgspec
 from straybit.chaos.checkers.clients import ClientFindings, check_clients
 from straybit.chaos.checkers.damage import check_damage, receivers_of
 from straybit.chaos.checkers.data.catalog import check_workloads
+from straybit.chaos.checkers.data.once import WriteOnceFindings
 from straybit.chaos.checkers.data.protocol import DataFindings
 from straybit.chaos.checkers.delivery import Delivery, check_delivery
 from straybit.chaos.checkers.detection import DetectionFindings, check_detection
+from straybit.chaos.checkers.ledger import (
+    LedgerFindings,
+)
 from straybit.chaos.checkers.recovery import (
     RecoveryBounds,
     check_recovery,
@@ -55,6 +59,12 @@ class TrialFindings:
     def data(self) -> list[DataFindings]:
         """What became of the data of each workload."""
         return check_workloads(self.history)
+
+    @property
+    def ledgers(self) -> list[LedgerFindings]:
+        """The ledger of each store, for the keys that were written once."""
+        once = (data for data in self.data if isinstance(data, WriteOnceFindings))
+        return [ledger for data in once for ledger in data.ledgers]
 
     @cached_property
     def rots(self) -> list[RotFindings]:

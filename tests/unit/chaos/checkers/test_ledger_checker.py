@@ -60,7 +60,7 @@ def history_of(results="+", *, replicas=(), left_down=(), **audit):
 )
 def test_each_replica_or_one_shard_must_show_a_write(replicas, a, b, lost, unverified):
     """A read that failed is evidence of nothing."""
-    ledger = TrialFindings(history_of(replicas=replicas, a=a, b=b)).data[0].ledgers[0]
+    ledger = TrialFindings(history_of(replicas=replicas, a=a, b=b)).ledgers[0]
     assert (len(ledger.lost), len(ledger.unverified)) == (lost, unverified)
 
 
