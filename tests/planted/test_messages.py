@@ -408,6 +408,25 @@ def test_a_storm_checks_each_message_in_one_round(broker, client):
         expect_everything(trial)
 
 
+def test_the_load_of_a_storm_pauses_for_each_audit(broker):
+    """Otherwise, a slow audit would make the next one slower."""
+    sent_during_reads = []
+
+    class SlowReader(Log):
+        rate = 150
+
+        def read_log(self, topic):
+            before = broker.next_offset
+            broker.clock.pause(1)
+            sent_during_reads.append(broker.next_offset - before)
+            return super().read_log(topic)
+
+    trial = storm(broker, SlowReader)
+
+    assert max(sent_during_reads) < 50
+    assert trial.record.rounds[-2].succeeded > 2 * 2 * 150
+
+
 def test_a_storm_finds_the_loss_of_an_earlier_rounds_message(broker):
     """Its last round reads the log from the start."""
     with pytest.raises(TrialFailed, match=r"Round 6 .* 1 of \d+ .* in the copy of gossip-2"):

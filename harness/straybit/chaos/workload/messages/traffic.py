@@ -40,6 +40,8 @@ class Producers:
         self, topic: Topic, conditions: Conditions, is_within_limits: Callable[[int], bool]
     ) -> None:
         self.write_count = 0
+        self.is_light = False
+        """Whether the load pauses. On a slow machine, an audit would never reach the log's end."""
         self._topic = topic
         self._conditions = conditions
         self._is_within_limits = is_within_limits
@@ -96,7 +98,8 @@ class Producers:
         if conditions.has_fault() and conditions.storm_s is None:
             self._rests_from = now + AFTER_FAULT_S * conditions.slow_motion
         accepting = set(topic.accepting)
-        if node not in accepting or topic.layout.why_light or now >= self._rests_from:
+        is_light = self.is_light or topic.layout.why_light or now >= self._rests_from
+        if is_light or node not in accepting:
             return 1
         waited_s = min(now - self._sent_at.get(node, now), max(MAX_BATCH_S, self._interval_s))
         return max(1, round(self._rate * waited_s / len(accepting)))

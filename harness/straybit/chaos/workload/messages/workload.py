@@ -143,6 +143,8 @@ class Messages(Workload):
 
     def begin_audit(self, audit: Audit) -> None:
         """See Workload."""
+        if self._producers is not None:
+            self._producers.is_light = audit.goes_on
         self._audit = TopicAudit(self.topic, self._consumers, audit)
 
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
@@ -175,6 +177,7 @@ class Messages(Workload):
         topic.acknowledged.clear()
         if self._producers is not None:
             self._producers.write_count = 0
+            self._producers.is_light = False
 
         if round_.is_last and not layout.is_queue:
             sweep(topic)
