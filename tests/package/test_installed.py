@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-LIMIT_MB = 115
-"""The goal is 100. The drivers with which `disrupt` reads stores bring an installation to 108."""
+LIMIT_MB = 125
+"""The goal is 100. The drivers of stores and brokers take an installation beyond that."""
 PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
 UV = os.environ.get("STRAYBIT_UV")
 """CI names its uv here: pip needs twenty seconds to read the lists of our
