@@ -44,12 +44,12 @@ def test_the_drafted_suite_tells_the_truth(project):
     expect(project, patterns | {ROT: "passed DETECTED .*wal-checksum", WRITE: WRONG})
 
 
-def test_a_node_that_has_lost_its_disk_gets_a_verdict(project):
-    """Its peers still count it as a member, and may not take it back."""
+def test_a_node_that_has_lost_its_disk_stores_the_queue_again(project):
+    """It finds its peers in its configuration."""
     draft_suite(project, "rabbitmq", is_running=False)
     tests = project.tests.read_text().replace("import BitFlip", "import EmptyDisk, BitFlip")
     project.tests.write_text(tests.replace("Kill(node)", 'EmptyDisk("rabbit-3")'))
-    expect(project, {KILL: f"{INTACT}|failed (DEGRADED|CRASH) .*rabbit-3"})
+    expect(project, {KILL: INTACT})
 
 
 def test_a_classic_queue_keeps_only_persistent_messages(project):
