@@ -71,6 +71,7 @@ LAYERS = (
         "target",
         "environment",
         "lost_time",
+        "waiting",
         "outcome",
         "stats",
         "inputs",
