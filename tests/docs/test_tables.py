@@ -83,9 +83,3 @@ def test_the_first_page_leads_to_every_other():
     """docs/README.md, the only table of contents, links to every other page."""
     found = {(DOCS / link.partition("#")[0]).resolve() for link in links(DOCS / "README.md")}
     assert {page for page in PAGES if DOCS in page.parents} - found == {DOCS / "README.md"}
-
-
-def test_the_readme_has_the_contents_of_the_manual():
-    """The two tables differ only in where their links start."""
-    contents = (DOCS / "README.md").read_text().partition("## Contents\n")[2]
-    assert contents.replace("](", "](docs/") in (ROOT / "README.md").read_text()

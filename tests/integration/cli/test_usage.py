@@ -29,7 +29,7 @@ def test_help_names_every_command_and_the_exit_codes(straybit):
 
 
 def test_help_groups_the_commands(straybit):
-    """The commands are grouped in the order of the README."""
+    """The commands are grouped by task, with the first steps at the top."""
     sections = {}
     for paragraph in straybit("--help").stdout.split("\n\n")[-5:]:
         title, *rows = paragraph.splitlines()
