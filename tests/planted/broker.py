@@ -2,10 +2,15 @@
 
 from straybit import RefusedError
 from straybit.chaos.cluster import with_workload
+from straybit.chaos.disks import FileDamage
+from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
+from straybit.target import Notice
+from straybit_faults.disk.protocol import FileStatus
 
 from .memory import NODES
 
 REDELIVERY_S = 1.0
+RESTART_S = 1.0
 
 
 class Broker:
@@ -33,8 +38,8 @@ class Broker:
         self.next_offset += 1
         return self.next_offset - 1
 
-    def serve(self, client_type):
-        return with_workload(self.cluster, {node: client_type(self, node) for node in NODES})
+    def serve(self, client_type, nodes=NODES):
+        return with_workload(self.cluster, {node: client_type(self, node) for node in nodes})
 
 
 class BareQueue:
@@ -73,3 +78,44 @@ class Log(Queue):
 
     def read_log(self, topic):
         return list(self.broker.copies[self.node].items())
+
+
+class RejectedFile(FileDamage):
+    """Bit rot that fails the client's checksum, and has a further `effect` on the broker."""
+
+    def __init__(self, broker, node, effect):
+        self.broker = broker
+        self.node = node
+        self.effect = effect
+
+    def inflict(self, written):
+        changes = (RotChange(0, "00", "01"),)
+        at = self.broker.clock.now()
+        receipt = RotReceipt(node=self.node, path="/log", changes=changes, at=at)
+        self.history = RotHistory(receipt=receipt, service=self.node, checks=("crc",))
+        self.effect()
+        self.broker.clock.pause(RESTART_S)
+
+    def inspect(self):
+        return FileStatus(page_was_read=True)
+
+    def read(self):
+        return [RotRead(self.node, ReadResult.REJECTED)]
+
+    def find_copies(self):
+        return {}
+
+
+class RefusedFile(RejectedFile):
+    """Bit rot that the node logs before it exits."""
+
+    def inflict(self, written):
+        super().inflict(written)
+        notice = Notice(by="crc", service=self.node, at=self.history.receipt.at)
+        self.broker.cluster._trials.made[-1].history.notices.append(notice)
+
+    def read(self):
+        return [RotRead(self.node, ReadResult.FAILED)]
+
+    def is_down(self):
+        return True

@@ -3,13 +3,14 @@
 import msgspec
 import pytest
 
-from straybit import InvalidTrial, Kill, Step, Storm, TrialFailed
+from straybit import BitRot, InvalidTrial, Kill, Step, Storm, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data, record_data
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.records import TrialHistory
 
-from .broker import BareQueue, Broker, Log, Queue
+from .broker import BareQueue, Broker, Log, Queue, RefusedFile, RejectedFile
+from .memory import NODES, replicas, store_of, with_stores
 
 both = pytest.mark.parametrize("client", [Log, Queue])
 
@@ -127,6 +128,39 @@ def test_a_changed_copy_in_a_queue_is_consumed_where_the_flip_arrived(broker, no
         run(broker, OwnCopy, flip)
 
 
+def flip_towards(broker, node):
+    """Do what a flip of a write does to the workload, and change nothing."""
+    (workload,) = broker.cluster._workloads.current
+    workload.topic.run = workload.store.new_run()
+    workload.write_for_flip()
+    workload.follow_flip(node)
+
+
+def test_a_flip_has_no_verdict_if_other_nodes_deliver_its_message(broker):
+    """Their copies are intact, whatever its receiver has stored."""
+
+    class SilentOnOneNode(Queue):
+        def receive(self, topic):
+            return [] if self.node == "gossip-2" else super().receive(topic)
+
+    with pytest.raises(InvalidTrial, match="the copy of gossip-2 was not checked"):
+        run(broker, SilentOnOneNode, lambda: flip_towards(broker, "gossip-2"))
+
+
+def test_a_flip_is_harmless_if_its_receiver_delivers_the_right_messages(broker):
+    """That includes those whose sends have timed out."""
+
+    def store_and_time_out(value):
+        broker.append(value, after_s=0.5)
+        raise TimeoutError
+
+    def flip():
+        broker.next_sends += [store_and_time_out] * 3
+        flip_towards(broker, "gossip-2")
+
+    run(broker, Queue, flip).expect_recovered()
+
+
 def test_two_values_at_one_offset_are_harm_without_any_loss(broker):
     """A consumer has got a message that was never committed."""
 
@@ -176,6 +210,67 @@ def test_harm_is_not_blamed_on_the_next_trial(broker):
         with pytest.raises(TrialFailed, match="nobody sent"):
             hold(broker, lambda: broker.append(b"hello"))
         expect_everything(hold(broker))
+
+
+# -- bit rot that is detected ----------------------------------------------------------------------
+
+refusals = pytest.mark.parametrize(
+    ("client", "damage"), [(Log, RejectedFile), (Queue, RefusedFile)]
+)
+
+
+def rot(broker, client, damage, effect=lambda: None, *, nodes=NODES):
+    broker.cluster._site.disks.damage = lambda aim: damage(broker, aim.host, effect)
+    with broker.serve(client, nodes), broker.cluster.trial(BitRot("gossip-1")) as trial:
+        pass
+    return trial
+
+
+@refusals
+@pytest.mark.parametrize(
+    ("switch", "problem"),
+    [("is_delivering", "the consumers did not resume"), ("is_accepting", "no new message is ack")],
+)
+def test_a_detection_does_not_excuse_a_broker_that_stalls(broker, client, damage, switch, problem):
+    """Two nodes have intact files."""
+    with pytest.raises(TrialFailed, match=problem):
+        rot(broker, client, damage, lambda: setattr(broker, switch, False))
+
+
+@refusals
+def test_a_broker_that_goes_on_beside_the_damage_passes(broker, client, damage):
+    """Nobody repairs the file."""
+    assert rot(broker, client, damage).record.outcome == "DETECTED"
+
+
+def test_the_other_nodes_have_the_budget_to_take_over(broker):
+    """The probes give up as soon as the damaged node has exited."""
+    broker.cluster._trials.budgets = {"recovered": 30}
+    elected_at = 0
+
+    def elect():
+        nonlocal elected_at
+        elected_at = broker.clock.now() + 10
+
+    class Electing(Queue):
+        def send(self, topic, value):
+            broker.is_accepting = broker.clock.now() >= elected_at
+            return super().send(topic, value)
+
+        def receive(self, topic):
+            broker.is_delivering = not elected_at or broker.clock.now() >= elected_at + 10
+            return super().receive(topic)
+
+    assert rot(broker, Electing, RefusedFile, elect).record.outcome == "DETECTED"
+
+
+def test_a_single_node_may_refuse_to_start(broker):
+    """As with any store, that is the right answer to a damaged file."""
+
+    def stop():
+        broker.is_accepting = broker.is_delivering = False
+
+    assert rot(broker, Queue, RefusedFile, stop, nodes=NODES[:1]).record.outcome == "DETECTED"
 
 
 # -- promises --------------------------------------------------------------------------------------
@@ -242,6 +337,19 @@ def test_a_queue_cannot_show_the_promises(broker, promise):
     """That is no pass."""
     with pytest.raises(InvalidTrial, match="not checked: a queue has no offsets"):
         getattr(run(broker, Queue), promise)()
+
+
+def test_a_promise_names_the_store_that_it_has_skipped(broker):
+    """Reads by key cannot show a duplicate. A test that did not ask is not told so."""
+    with broker.serve(Log):
+        (log,) = broker.cluster._workloads.stores()
+        with with_stores(broker.cluster, database := store_of(replicas(broker.clock), name="db")):
+            broker.cluster._workloads.stores = lambda: (log, database)
+            trial = hold(broker)
+
+    assert "not checked" not in describe_data(trial.history)
+    trial.expect_no_duplicates()
+    assert "expect_no_duplicates on db was not checked" in describe_data(trial.history)
 
 
 def test_a_promise_about_keys_names_what_it_needs(broker):

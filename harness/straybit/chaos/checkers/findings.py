@@ -187,12 +187,20 @@ class TrialFindings:
         return stored or self._aftershock_problems or self.history.away
 
     @cached_property
+    def _stalls(self) -> list[str]:
+        """What has stopped working beside a refusal of a damaged file, and should not have."""
+        if not any(rot.refusal for rot in self.rots):
+            return []
+        return [line for data in self.data for line in data.describe_stalls()]
+
+    @cached_property
     def recovery(self) -> RecoveryBounds:
         """How long the system took to work again, with all its services and the right data."""
         bounds = with_restarts(check_recovery(self.history), self.rots, self.history)
         unseen = [line for data in self.data for line in data.describe_unseen_returns()]
         unread = (*self.data_problems, *unseen)
-        problems = (*self.lasting_problems, *bounds.problems, *unread)
+        others = [line for line in (*bounds.problems, *unread) if line not in self._stalls]
+        problems = (*self.lasting_problems, *self._stalls, *others)
         if unread:
             read_times = [at for data in self.data for at in data.read_times()]
             bounds = without_data(bounds, self.history, read_times)
@@ -212,9 +220,9 @@ class TrialFindings:
     def stays_broken(self) -> bool:
         """Whether the system did not recover, although the test left no service down.
 
-        A node may refuse to use a damaged file.
+        A node may refuse to use a damaged file, as long as that stalls no workload.
         """
-        if any(rot.refusal for rot in self.rots):
+        if any(rot.refusal for rot in self.rots) and not self._stalls:
             return False
         return self.recovery.at_most_s is None and not self.history.away
 

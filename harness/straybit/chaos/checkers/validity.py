@@ -54,9 +54,7 @@ def doubt_about_disks(findings: TrialFindings) -> str:
 
 
 def _doubts_about_data(findings: TrialFindings) -> Iterator[str]:
-    """A node that refuses a damaged file has a verdict, even if nothing works without it."""
-    has_refusal = any(rot.refusal for rot in findings.rots)
-    if not (findings.is_harm_proven or findings.stays_broken or has_refusal):
+    if not (findings.is_harm_proven or findings.stays_broken):
         yield from (data.doubt for data in findings.data)
 
 

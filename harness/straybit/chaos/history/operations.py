@@ -241,6 +241,8 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     """Why only the steady writes went on, without the load."""
     is_queue: bool = False
     """Whether its messages are gone once they are consumed."""
+    flipped: dict[str, tuple[str, ...]] = {}
+    """For each node of a queue that has received a flip, the messages that it may have changed."""
     replicates_one_log: bool = False
     """Whether its replicas must also agree on the writes that were never acknowledged."""
 

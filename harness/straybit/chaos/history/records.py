@@ -295,6 +295,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The stores of the mixed workload."""
     topics: list[StoreLayout] = []
     """The brokers of the workload."""
+    promise_gaps: dict[str, str] = {}
+    """What the test has expected of a store that could not be checked for it, and the reason."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
     rot: list[RotHistory] = []

@@ -107,3 +107,8 @@ class RotHistory(msgspec.Struct, kw_only=True):
     """A file of each other node that has got the damaged bytes."""
     reads_without_node: tuple[RotRead, ...] | None = None
     """The reads through other nodes while the damaged one was stopped, if that was tried."""
+
+    @property
+    def is_down(self) -> bool:
+        """Whether the damaged node had exited for good when it was last seen."""
+        return bool(self.rounds) and self.rounds[-1].is_down

@@ -240,7 +240,7 @@ class StormTrial:
         """Return how a round has broken a promise, or an empty string."""
         data_expectations.require_workload(history, promise)
         try:
-            require_promise(promise, history)
+            self.record.left_out.update(require_promise(promise, history))
         except InvalidTrial as error:
             self._unchecked[promise][history.id] = error.reason
         except TrialFailed as failure:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
 from straybit.chaos.checkers.objects import ObjectFindings
+from straybit.chaos.checkers.rot import RotFindings
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, WRITE_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.trial.deadline import Deadline
@@ -62,6 +63,8 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
     workloads.yield_to_audit()
     if workloads.must_wait():
         return
+    if any(RotFindings(rot, history).refusal for rot in history.rot) and not down:
+        _await_survivors(observer, workloads, observer.deadline(budget_s, since=since))
     deadlines = [observer.deadline(MIN_CATCH_UP_S)]
 
     # Only a probe checks that its operation has an effect. In a storm, later rounds show that.
@@ -79,6 +82,18 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
         rounds = await_owed(observer, partial(_read_owed, together, audit), deadlines)
         observer.fetch_log()
         _keep_catching_up(observer, rounds)
+
+
+def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:
+    """Wait for a failover. The probes do not, because a node that refuses a file never recovers."""
+    down = {rot.receipt.node for rot in observer.history.rot if rot.is_down}
+    checks = [workload.watch_survivors(down) for workload in workloads]
+
+    def probe(is_late: bool) -> Owed:
+        results = [has_resumed() for has_resumed in checks]
+        return Owed(is_pending=not (is_late or all(results)))
+
+    await_owed(observer, probe, [deadline])
 
 
 def _await_duties(

@@ -249,7 +249,7 @@ class Trial(Phases):
         if self.recovery_limit_s is not None:
             self._check_recovered(self.recovery_limit_s)
         for promise in self._promises:
-            require_promise(promise, self.history)
+            self.history.promise_gaps |= require_promise(promise, self.history)
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
@@ -464,7 +464,7 @@ class Trial(Phases):
         self._require_workload(promise)
         judges_of(promise, self.history)  # raises at once if there are none
         if self.record is not None:
-            require_promise(promise, self.history)
+            self.history.promise_gaps |= require_promise(promise, self.history)
         self._promises += (promise,)
 
     def _require_workload(self, method: str) -> None:
@@ -478,7 +478,7 @@ class Trial(Phases):
         if self._was_available and history.available_within_s and history.reverted:
             check_available(history, history.available_within_s, until=history.reverted)
         for promise in self._promises:
-            require_promise(promise, history)
+            history.promise_gaps |= require_promise(promise, history)
 
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.

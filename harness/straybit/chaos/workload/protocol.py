@@ -222,6 +222,13 @@ class Workload(ABC):
         """Read during the traffic. Describe each node that lacks a write from before `since`."""
         return ()
 
+    def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
+        """Return a check that the other nodes work as they must, after one has refused a file.
+
+        By default they owe nothing, since a store need not fail over.
+        """
+        return lambda: True
+
     @abstractmethod
     def begin_audit(self, audit: Audit) -> None:
         """Prepare for `read_owed`, and decide which data is owed."""
@@ -264,6 +271,7 @@ def layout_for_next_round(layout: StoreLayout, *, first_event: int) -> StoreLayo
         overdue_from=None,
         left_down=(),
         deleted=(),
+        flipped={},
         why_stopped="",
         stopped_at=0.0,
     )

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from straybit.chaos.checkers.data.messages import MessageFindings
 from straybit.chaos.checkers.data.mixed import HotKeyFindings
 from straybit.chaos.checkers.data.once import WriteOnceFindings
@@ -32,6 +30,7 @@ def describe_data(history: TrialHistory) -> str:
         own_problems, own_remarks = data.describe()
         problems += own_problems
         remarks += own_remarks
+    remarks += [f"{what} was not checked: {why}" for what, why in history.promise_gaps.items()]
     return "; ".join(dict.fromkeys([*problems, *remarks]))
 
 
@@ -84,10 +83,15 @@ def judges_of(promise: Promise, history: TrialHistory) -> list[DataFindings]:
     return [data for data in judges if data.workload] or judges
 
 
-def require_promise(promise: Promise, history: TrialHistory) -> None:
-    """Raise TrialFailed if a promise was broken, and InvalidTrial if that is not known."""
-    *others, last = judges_of(promise, history)
-    last.require(promise)
-    for data in others:
-        with suppress(UnsupportedError):  # the promise does not apply to its stores
-            data.require(promise)
+def require_promise(promise: Promise, history: TrialHistory) -> dict[str, str]:
+    """Raise TrialFailed if a promise was broken, and InvalidTrial if that is not known.
+
+    Raises UnsupportedError if no store can show it. If only some can, return what was not checked,
+    with the reason. The caller must report that.
+    """
+    judges = judges_of(promise, history)
+    capable = [data for data in judges if len(data.stores_without(promise)) < len(data.layouts)]
+    for data in capable or judges:
+        data.require(promise)
+    skipped = (store for data in judges for store in data.stores_without(promise))
+    return {f"{promise} on {store}": "its reads cannot show a violation" for store in skipped}

@@ -92,9 +92,26 @@ class MessageFindings(DataFindings):
         """See DataFindings."""
         fault_at = fault_began_at(self.history)
         for topic in self._topics if self.history.periods else ():
-            if topic.layout.last_audit and not promises.has_met_fault(topic, fault_at):
+            if self._must_serve(topic) and not promises.has_met_fault(topic, fault_at):
                 return f"{topic.layout.name} acknowledged no message during or after the fault"
-        return ""
+        return next(iter(self._lines(wording.describe_bypassed)), "")
+
+    def _must_serve(self, topic: TopicFindings) -> bool:
+        """Return whether it was audited, and has a node that a damaged file does not keep down."""
+        down = {rot.receipt.node for rot in self.history.rot if rot.is_down}
+        return bool(topic.layout.last_audit) and not down.issuperset(topic.layout.writers)
+
+    def describe_stalls(self) -> list[str]:
+        """See DataFindings."""
+        return self._lines(self._describe_stall)
+
+    def _describe_stall(self, topic: TopicFindings) -> Iterator[str]:
+        recovery = self.history.recovery
+        if recovery is None or not self._must_serve(topic):
+            return
+        if not promises.has_met_fault(topic, recovery.began):
+            yield "no new message is acknowledged"
+        yield from wording.describe_stuck_consumers(topic)
 
     def describe_unreadable(self) -> Iterator[str]:
         """See DataFindings."""
@@ -163,6 +180,10 @@ class MessageFindings(DataFindings):
 
     def _check(self, promise: Promise) -> PromiseCheck:
         return _CHECKS[promise](self._topics, fault_began_at(self.history))
+
+    def stores_without(self, promise: Promise) -> list[str]:
+        """See DataFindings. A queue has no offsets."""
+        return [layout.name for layout in self.layouts if layout.is_queue]
 
     def require(self, promise: Promise) -> None:
         """See DataFindings."""

@@ -200,6 +200,12 @@ class WriteOnceFindings(DataFindings):
 
     # -- promises ----------------------------------------------------------------------------------
 
+    def stores_without(self, promise: Promise) -> list[str]:
+        """See DataFindings. A read by key has one answer, however often the write was applied."""
+        if promise is not Promise.NO_DUPLICATES:
+            return []
+        return [log.layout.name for log in self._logs if not log.listings]
+
     def require(self, promise: Promise) -> None:
         """See DataFindings."""
         if promise is Promise.NO_DUPLICATES:

@@ -106,6 +106,10 @@ class DataFindings(ABC):
         """Describe those of them for whose return nothing else can vouch."""
         return ()
 
+    def describe_stalls(self) -> Iterable[str]:
+        """Describe the failures that a node's refusal of a damaged file does not excuse."""
+        return ()
+
     @abstractmethod
     def read_times(self) -> Iterable[float]:
         """Return when reads began, including the last one of the audit."""
@@ -121,6 +125,10 @@ class DataFindings(ABC):
     @abstractmethod
     def find_gaps(self) -> Mapping[str, str]:
         """Return what was not checked, each with its reason."""
+
+    def stores_without(self, promise: Promise) -> Sequence[str]:
+        """Return the stores that `require` skips, as their reads could not show a violation."""
+        return ()
 
     @abstractmethod
     def require(self, promise: Promise) -> None:

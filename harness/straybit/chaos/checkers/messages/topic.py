@@ -66,6 +66,17 @@ class TopicFindings:
         """What some consumer has got."""
         return {message.key for delivery in self.deliveries for message in delivery.messages}
 
+    @property
+    def bypassed(self) -> dict[str, set[str]]:
+        """The messages that a flip may have changed on a node, and that only others delivered."""
+        by_node = {}
+        for node, keys in self.layout.flipped.items():
+            deliveries = (one for one in self.deliveries if one.node == node)
+            seen = {message.key for delivery in deliveries for message in delivery.messages}
+            if unseen := self.delivered.intersection(keys) - seen:
+                by_node[node] = unseen
+        return by_node
+
     def _in_audit(self, operations: Iterable[Operation]) -> list[Operation]:
         began = self.layout.last_audit or math.inf
         audits = (one for one in operations if one.stage is TrialStage.RECOVERY)

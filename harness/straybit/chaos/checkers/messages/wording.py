@@ -58,6 +58,13 @@ def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
 
 def describe_unread(topic: TopicFindings) -> Iterator[str]:
     """Yield a line for the messages that may still exist, but could not be had."""
+    yield from describe_stuck_consumers(topic)
+    if topic.unreadable and not topic.copies:
+        yield f"the log cannot be read to its end: {next(iter(topic.unreadable.values()))}"
+
+
+def describe_stuck_consumers(topic: TopicFindings) -> Iterator[str]:
+    """Yield a line if the consumers lack messages that are not known to be lost."""
     if topic.undelivered and not topic.dropped:
         line = f"the consumers did not resume: they lack {_share(topic, topic.undelivered)}"
         if topic.backlog and topic.backlog.is_ok:
@@ -67,8 +74,16 @@ def describe_unread(topic: TopicFindings) -> Iterator[str]:
         if topic.deliveries and (error := topic.deliveries[-1].error):
             line += f"; their last error: {error}"
         yield line
-    if topic.unreadable and not topic.copies:
-        yield f"the log cannot be read to its end: {next(iter(topic.unreadable.values()))}"
+
+
+def describe_bypassed(topic: TopicFindings) -> Iterator[str]:
+    """Yield a line for each node whose copy of a flipped message may not have been read."""
+    for node, keys in topic.bypassed.items():
+        yield (
+            f"the copy of {node} was not checked: other nodes delivered "
+            f"{count_of(len(keys), 'message')} that the flip may have changed there. "
+            "Run the test again"
+        )
 
 
 def describe_intact(topic: TopicFindings) -> str:

@@ -70,6 +70,11 @@ class MessageLedger:
                 self._delivered.add(message.key)
                 self.awaited.discard(message.key)
 
+    def undelivered(self, keys: Iterable[str]) -> set[str]:
+        """Return the keys that no consumer has got, whether or not they were acknowledged."""
+        with self.lock:
+            return {key for key in keys if key not in self._delivered}
+
     def reopen(self, send: Operation, *, was_read: bool) -> None:
         """Put a settled send back into the log."""
         with self.lock:

@@ -29,7 +29,7 @@ from straybit.chaos.workload.stores.broker import BrokerConnection
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.unique_values import UniqueValues
-from straybit.chaos.workload.values import digits_of, make_key, message_of
+from straybit.chaos.workload.values import digits_of, make_key, message_of, split_key
 
 SEND_TIMEOUT_S = 3.0
 """The limit under a load. A send that hangs for longer would hide a failover."""
@@ -268,6 +268,11 @@ class Topic(UniqueValues):
         reading = self._new_probe(node, keys)
         self.read_each([reading])
         return keys - reading.keys
+
+    def keys_of_run(self) -> list[str]:
+        """Return the keys of the current `run`, even if their send has failed or is still open."""
+        digits = digits_of(self.run)
+        return [key for key in self.findings().sent if split_key(key)[0] == digits]
 
     def keys_for_rot(self) -> list[str]:
         """See UniqueValues. In a queue, they are new ones, which no consumer has fetched."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from functools import partial
 
@@ -140,20 +140,24 @@ class Consumers:
         if pacer is not None:
             pacer.close()
 
-    def favour(self, node: str) -> None:
-        """Let only the consumer of one node take the messages that are waiting now."""
-        self._favourite = node
-        self._favoured_keys = set(self._topic.ledger.awaited)
-        self._favoured_until = self._topic.clock.now() + FAVOUR_S
+    def favour(self, node: str, keys: Iterable[str]) -> None:
+        """Let only one node's consumer take these messages, and those that are waiting now."""
+        ledger = self._topic.ledger
+        with ledger.lock:
+            self._favourite = node
+            self._favoured_keys = ledger.undelivered(ledger.awaited.union(keys))
+            self._favoured_until = self._topic.clock.now() + FAVOUR_S
 
     def _has_turn(self, node: str) -> bool:
-        awaited, now = self._topic.ledger.awaited, self._topic.clock.now()
-        if self._favoured_keys and now < self._favoured_until:
-            if not self._favoured_keys <= awaited:
-                self._favoured_keys &= awaited
-                self._favoured_until = now + FAVOUR_S
-            return node == self._favourite
-        return self.is_draining or not self.reserve or len(awaited) > self.reserve
+        ledger, now = self._topic.ledger, self._topic.clock.now()
+        with ledger.lock:
+            if self._favoured_keys and now < self._favoured_until:
+                remaining = ledger.undelivered(self._favoured_keys)
+                if remaining != self._favoured_keys:
+                    self._favoured_keys = remaining
+                    self._favoured_until = now + FAVOUR_S
+                return node == self._favourite
+        return self.is_draining or not self.reserve or len(ledger.awaited) > self.reserve
 
     def _consume(self, node: str, consumer: BrokerConnection) -> float:
         if self.must_wait() or not self._has_turn(node):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import nullcontext
 from functools import partial
 from typing import Self
@@ -104,7 +104,9 @@ class Messages(Workload):
         """See Workload. A queue delivers each message once, and so from only one of its copies."""
         for node in self.layout.writers if self.layout.is_queue else ():
             if node in (receiver, f"{receiver}#1"):  # the first replica has both names
-                self._consumers.favour(node)
+                keys = self.topic.keys_of_run()
+                self.layout.flipped[node] = (*self.layout.flipped.get(node, ()), *keys)
+                self._consumers.favour(node, keys)
 
     @property
     def is_probe(self) -> bool:
@@ -140,6 +142,26 @@ class Messages(Workload):
         for node in self.layout.replicas:
             if self.topic.lacked_by(node, keys):
                 yield f"{node} had not caught up"
+
+    def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
+        """See Workload. They must take a new message, and deliver it with all earlier ones."""
+        survivors = [node for node in self.layout.writers if node not in down]
+        if not survivors:
+            return lambda: True
+        awaited = self.topic.ledger.awaited
+        owed: set[str] | None = None
+
+        def have_resumed() -> bool:
+            nonlocal owed
+            if owed is None:
+                if all(attempt.error for attempt in self.topic.write_through(survivors)):
+                    return False
+                owed = set(awaited)
+            return awaited.isdisjoint(owed)
+
+        self._consumers.is_draining = True
+        self._consumers.start()
+        return have_resumed
 
     def begin_audit(self, audit: Audit) -> None:
         """See Workload."""
