@@ -10,11 +10,11 @@ import argparse
 import re
 import sys
 import tomllib
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from straybit.journal.data_checks import PromiseVerdict
+from straybit.journal.data_checks import LaneKind, PromiseCheck, PromiseVerdict
 from straybit.journal.records import SuiteTest, Trial
 from straybit.outcome import Outcome
 from straybit.report.write import load_result
@@ -37,9 +37,11 @@ COLUMNS = (
     "power failure",
     "full disks",
     "consistency in a partition",
+    "straybit",
     "still current?",
 )
 NO_VERDICT = Outcome.INVALID.words
+NOT_CHECKED = "not checked"
 NOT_REVIEWED = "not known"
 PROMISE_WORDS = {PromiseVerdict.HELD: "held", PromiseVerdict.BROKEN: "did not hold"}
 """The table avoids "broken", because a store may never have made the promise."""
@@ -79,9 +81,11 @@ def describe_outage(measurement: Measurement) -> str:
     if outcome is Outcome.INVALID or not measurement.test.data:
         return NO_VERDICT
     data = measurement.test.data[-1]
-    if lost := sum(lane.lost for lane in data.lanes):
-        acknowledged = sum(lane.acknowledged for lane in data.lanes)
-        return f"**loses {lost} of {acknowledged} writes**"
+    lanes = [lane for lane in data.lanes if lane.kind is not LaneKind.DELIVERIES]
+    if lost := sum(lane.lost for lane in lanes):
+        acknowledged = sum(lane.acknowledged for lane in lanes)
+        noun = "messages" if lanes[0].kind is LaneKind.SENDS else "writes"
+        return f"**loses {lost:,} of {acknowledged:,} {noun}**"
     if measurement.test.status == "passed":
         return "intact" if data.intact else NO_VERDICT
     if outcome in (Outcome.CRASH, Outcome.DEGRADED) and not measurement.has_recovered:
@@ -102,11 +106,31 @@ def describe_promises(measurement: Measurement) -> str:
         parts.append(f"**{keys.harmed} of the keys end up wrong**")
     elif measurement.test.status == "failed":
         parts.append(describe_outage(measurement))
-    shown = [PromiseVerdict.BROKEN] if parts else [PromiseVerdict.HELD, PromiseVerdict.BROKEN]
+    return list_promises(keys.promises, parts) or NO_VERDICT
+
+
+def list_promises(promises: Sequence[PromiseCheck], harm: Sequence[str]) -> str:
+    parts = list(harm)
+    shown = [PromiseVerdict.BROKEN] if harm else [PromiseVerdict.HELD, PromiseVerdict.BROKEN]
     for verdict in shown:
-        if names := [promise.name for promise in keys.promises if promise.verdict is verdict]:
+        if names := [promise.name for promise in promises if promise.verdict is verdict]:
             parts.append(f"{PROMISE_WORDS[verdict]}: {', '.join(names)}")
-    return "; ".join(parts) or NO_VERDICT
+    return "; ".join(parts)
+
+
+def describe_order(measurement: Measurement) -> str:
+    """List the promises of a broker in the same way. A queue cannot be checked for any."""
+    data = measurement.test.data
+    if not data or measurement.outcome is Outcome.INVALID:
+        return NO_VERDICT
+    harm = [describe_outage(measurement)] if measurement.test.status == "failed" else []
+    return list_promises(data[-1].promises, harm) or NOT_CHECKED
+
+
+def describe_consistency(tests: Mapping[str, Measurement]) -> str:
+    """A broker has no keys to overwrite, so its cell comes from the plain partition."""
+    mixed = tests.get("test_overwrites_and_deletes_survive")
+    return describe_promises(mixed) if mixed else describe_order(find_partition(tests))
 
 
 def join_cases(by_case: Mapping[str, str]) -> str:
@@ -131,10 +155,13 @@ def describe_rot(tests: Mapping[str, Measurement]) -> str:
     return join_cases(by_kind) or NO_VERDICT
 
 
+def find_partition(tests: Mapping[str, Measurement]) -> Measurement:
+    return tests.get("test_a_failover_loses_nothing") or tests["test_a_partition_heals"]
+
+
 def describe_failover(tests: Mapping[str, Measurement]) -> str:
     kill = describe_outage(tests["test_a_killed_node_comes_back"])
-    cut = tests.get("test_a_failover_loses_nothing") or tests["test_a_partition_heals"]
-    partition = describe_outage(cut)
+    partition = describe_outage(find_partition(tests))
     return join_cases({"kill": kill, "partition": partition})
 
 
@@ -148,6 +175,13 @@ def read_tests(folder: Path) -> dict[str, Measurement]:
         trial = result.trials[test.trials[-1]] if test.trials else None
         tests[test.id.partition("::")[2]] = Measurement(test, trial)
     return tests
+
+
+def read_releases(folder: Path) -> str:
+    """Return the release of straybit that wrote a store's reports, such as `0.8`."""
+    versions = (load_result(folder / report).straybit for report in ("drafted", "full-disk"))
+    releases = {".".join(version.split(".")[:2]) for version in versions}
+    return " and ".join(sorted(releases))
 
 
 def read_row(store: Mapping[str, str], folder: Path) -> list[str]:
@@ -165,7 +199,8 @@ def read_row(store: Mapping[str, str], folder: Path) -> list[str]:
         describe_failover(tests),
         describe_outage(tests["test_a_power_failure_loses_nothing"]),
         describe_outage(tests["test_a_full_disk"]),
-        describe_promises(tests["test_overwrites_and_deletes_survive"]),
+        describe_consistency(tests),
+        read_releases(folder),
         store.get("current", NOT_REVIEWED),
     ]
 

@@ -7,11 +7,14 @@ LANES ?= 2
 
 ### Measurements
 .PHONY: compare-stores recall verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
-compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md; STORE repeats only one; run it under .ci/engine
-	rm -rf "straybit-out/stores/$(notdir $(STORE))"
-	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -v -m docker tests/docker/init/test_known_stores.py \
-		-k 'not needs_no_edit$(if $(STORE), and $(STORE))' $(PYTEST_ARGS); \
-	status=$$?; $(BIN)/python benchmarks/comparison.py $(STORE) && exit $$status
+ALL_STORES = $(shell sed -n 's/^\[\(.*\)\]$$/\1/p' tests/docker/init/stores.toml)
+compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md, row by row; STORE names the rows; run it under .ci/engine
+	status=0; for store in $(or $(notdir $(STORE)),$(ALL_STORES)); do \
+		rm -rf "straybit-out/stores/$$store"; \
+		STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -v -m docker tests/docker/init/test_known_stores.py \
+			-k "[$$store]" $(PYTEST_ARGS) || status=1; \
+		$(BIN)/python benchmarks/comparison.py $$store || status=1; \
+	done; exit $$status
 
 recall: $(VENV)/.dev ## run straybit on published bugs; PAIRS chooses; run it as `.ci/engine make recall`
 	$(BIN)/python benchmarks/recall/run.py --jobs $(or $(JOBS),1) $(PAIRS)

@@ -1,5 +1,7 @@
 """The table of real stores says no more than its reports do."""
 
+import itertools
+import re
 import runpy
 from types import SimpleNamespace
 
@@ -9,6 +11,7 @@ from pages import ROOT
 from straybit.journal.data_checks import (
     DataCheck,
     HotKeyCheck,
+    LaneKind,
     PromiseCheck,
     PromiseVerdict,
     WriteLane,
@@ -44,6 +47,26 @@ def test_news_of_a_later_version_needs_no_measurement():
     updated = comparison.find_row(PAGE, etcd | {"current": "fixed in 9.0"})
     assert updated == row.replace("| not known |", "| fixed in 9.0 |") != row
     assert row.count(" | ") == len(comparison.COLUMNS) - 1
+
+
+def test_each_row_names_its_release_of_straybit():
+    """Rows are measured one by one, so they differ."""
+    column = comparison.COLUMNS.index("straybit")
+    for store in comparison.STORES.values():
+        cells = comparison.find_row(PAGE, store).split(" | ")
+        assert re.fullmatch(r"\d+\.\d+", cells[column])
+
+
+def test_one_store_rewrites_only_its_row(tmp_path, monkeypatch):
+    """The reports of another store may be left from any earlier run."""
+    for store, part in itertools.product(["etcd", "redis"], comparison.PARTS):
+        path = tmp_path / store / part
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch()
+    monkeypatch.setitem(comparison.fill_page.__globals__, "read_row", lambda *_: ["new"])
+
+    old_row = comparison.find_row(PAGE, comparison.STORES["etcd"])
+    assert comparison.fill_page(PAGE, ["etcd"], tmp_path) == PAGE.replace(old_row, "| new |\n")
 
 
 def test_an_old_row_does_not_replace_a_missing_report(tmp_path):
@@ -84,3 +107,16 @@ def test_no_promise_holds_beside_a_loss():
     keys = HotKeyCheck(promises=(PromiseCheck(name="a", verdict=PromiseVerdict.HELD, reason=""),))
     measurement = measure("failed", "SILENT", lost=2, hot_keys=keys)
     assert comparison.describe_promises(measurement) == "**loses 2 of 9 writes**"
+
+
+def test_a_broker_counts_each_message_once():
+    """Its deliveries have a lane, too."""
+    lanes = tuple(
+        WriteLane(node="a", kind=kind, acknowledged=1200, failed=0, lost=lost, runs=())
+        for kind, lost in [(LaneKind.SENDS, 2), (LaneKind.DELIVERIES, 0)]
+    )
+    order = PromiseCheck(name="order", verdict=PromiseVerdict.HELD, reason="")
+    data = DataCheck(summary="", lanes=lanes, promises=(order,))
+    test = SuiteTest(id="t", status="failed", data=(data,))
+    measurement = comparison.Measurement(test, Trial(id="t", outcome=Outcome.SILENT))
+    assert comparison.describe_order(measurement) == "**loses 2 of 1,200 messages**"

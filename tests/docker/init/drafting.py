@@ -75,6 +75,7 @@ def run_suite(project, report, *options):
     shutil.rmtree(report, ignore_errors=True)
     command = ["pytest", "chaos-tests", f"--straybit-report={report}", *options]
     output = project.run(shlex.join(command), exit_codes=[0, 1])
+    (report / "terminal.txt").write_text(output)
     assert "no data was checked" not in output
     assert PASSWORD not in output
 
