@@ -326,6 +326,12 @@ class Cluster:
         self._site.require_described(among or ())
         return self._site.leader(among, cut_off=self._fault_log.cut_off())
 
+    def follower(self, store: str | None = None) -> str:
+        """Return a node with data that does not lead. Otherwise, this is like `leader`."""
+        among = None if store is None else self._site.single_nodes(store)
+        self._site.require_described(among or ())
+        return self._site.follower(among, cut_off=self._fault_log.cut_off())
+
     def address(self, node: str, port: int) -> tuple[str, int]:
         """Return a host and a port on this machine that lead to a TCP port of a container.
 

@@ -17,7 +17,7 @@ from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.s3_clients import Mode, S3Route
 from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.leader import find_leader
+from straybit.chaos.workload.stores.leader import find_follower, find_leader
 from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
@@ -130,6 +130,13 @@ class Site:
         store = self.store_with_leader(among)
         others = set() if among is None else store.nodes.keys() - set(among)
         return find_leader(store, self.clock, skip=others.union(cut_off))
+
+    def follower(self, among: Collection[str] | None, *, cut_off: Collection[str]) -> str:
+        """Return another node of that store. Raises InvalidTrial and UnsupportedError."""
+        store = self.store_with_leader(among)
+        find_leader(store, self.clock, skip=cut_off)  # during an election, any node may win
+        others = set() if among is None else store.nodes.keys() - set(among)
+        return find_follower(store, self.clock, skip=others.union(cut_off))
 
 
 FaultSite = Site  # its name in version 0.6

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from straybit.backends.stalls import describe_stall
 from straybit.chaos.checkers.clients import describe_damage
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.full_copies import doubts_about_copies
 from straybit.chaos.checkers.load import has_stalled
 from straybit.chaos.checkers.timeliness import judge_recovery
 from straybit.chaos.checkers.uploads import describe_unjudged
@@ -56,6 +57,7 @@ def doubt_about_disks(findings: TrialFindings) -> str:
 def _doubts_about_data(findings: TrialFindings) -> Iterator[str]:
     if not (findings.is_harm_proven or findings.stays_broken):
         yield from (data.doubt for data in findings.data)
+        yield from doubts_about_copies(findings.history)
 
 
 def describe_missing_logs(user: str, nodes: Collection[str]) -> str:

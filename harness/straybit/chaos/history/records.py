@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import msgspec
 
+from straybit.chaos.history.full_copy import FullCopy
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
 from straybit.lost_time import LostTime
@@ -300,6 +301,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
     rot: list[RotHistory] = []
+    full_copies: list[FullCopy] = []
+    """The nodes that `outrun_log` has left behind."""
     probes: list[ProbeRound] = []
     states: list[StateReading] = []
     sent_on: tuple[SentOn, ...] = ()
@@ -345,8 +348,9 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def effects(self) -> list[str]:
-        """What the trial's faults have done to disks."""
-        return [period.effect for period in self.faults if period.effect]
+        """What the trial's faults have done to disks, and what came of `outrun_log`."""
+        effects = [period.effect for period in self.faults if period.effect]
+        return [*effects, *map(str, self.full_copies)]
 
     def rounds(self, stage: TrialStage) -> list[ProbeRound]:
         """Return the rounds of probes in a stage."""

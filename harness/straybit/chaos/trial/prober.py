@@ -9,6 +9,7 @@ from contextlib import suppress
 from functools import partial
 
 from straybit.chaos.checkers.damage import excused_span
+from straybit.chaos.checkers.full_copies import has_unread_copy
 from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, TESTS_OWN_PROBE, ProbeResult, ProbeRound
@@ -17,6 +18,7 @@ from straybit.chaos.steady import EVERY_S, NotSteadyError, await_steady
 from straybit.chaos.trial.audit import audit_data, read_back_objects
 from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.deadline import Deadline
+from straybit.chaos.trial.full_copies import await_receipts
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.workload_probes import find_lag, symptom_probes, write_probes
 
@@ -134,6 +136,10 @@ class Prober:
         probing = self._observer.deadline(timeout_s * self._subject.traits.time_scale, since=since)
         self._await_steady(probing, due=start.began + budget_s)
         audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
+        if self._history.full_copies:
+            await_receipts(self._observer)
+        if has_unread_copy(self._history):
+            audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
 
     def read_back(self, within_s: float | None = None) -> None:
         """Read what the traffic and the test have written; see `await_recovery` for the time."""

@@ -44,6 +44,7 @@ from straybit.chaos.trial.flip_expectations import (
     require_logs,
     slowest_of,
 )
+from straybit.chaos.trial.full_copies import OUTRUN_MEGABYTES, OUTRUN_TIMEOUT_S, outrun_logs
 from straybit.chaos.trial.messages import POLL_INTERVAL_S
 from straybit.chaos.trial.outcome_expectations import (
     HARMLESS,
@@ -250,6 +251,19 @@ class Trial(Phases):
             self._check_recovered(self.recovery_limit_s)
         for promise in self._promises:
             self.history.promise_gaps |= require_promise(promise, self.history)
+
+    def outrun_log(
+        self, *, within_s: float | str = OUTRUN_TIMEOUT_S, max_megabytes: float = OUTRUN_MEGABYTES
+    ) -> None:
+        """Write until the nodes that are away can only catch up from a full copy.
+
+        Call this inside the `with` block. The trial has no verdict unless each reports that copy.
+        Raises InvalidTrial at either limit, and UnsupportedError if no suitable node is away.
+        """
+        self._require_workload("outrun_log")
+        self._driver.finish_plan()
+        within_s = self._in_slow_motion(within_s)
+        outrun_logs(self._observer, within_s=within_s, max_megabytes=max_megabytes)
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""

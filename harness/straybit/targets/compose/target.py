@@ -106,6 +106,7 @@ def start_compose(
                 session.services.list_processes()  # some stores get longer to start
                 try_description(host, skips_blanks=skips_blanks)
                 for store in host.driven:
+                    store.is_temporary = session.disks.are_temporary
                     removal.callback(_remove_keys, host, store)
                 system = session.repeat_if_excused(learn)
                 session.services.list_processes()

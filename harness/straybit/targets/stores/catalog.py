@@ -52,6 +52,11 @@ def _numbers_in(text: str) -> list[int]:
     return list(map(int, re.findall(r"\d+", text)))
 
 
+def usual_kind(kind: str) -> str:
+    """Return the name that the file of facts has for one of `KINDS`."""
+    return _MODULES[kind]
+
+
 def replicates_one_log(kind: str) -> bool:
     """Return what the file of facts says about one of `KINDS`."""
     facts = tomllib.loads(files(__package__).joinpath(f"{_MODULES[kind]}.toml").read_text())

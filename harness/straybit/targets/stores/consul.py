@@ -9,10 +9,18 @@ from os.path import commonprefix
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.targets.stores.driver import FollowerError, LoginError, before_sending, ranges_of
+from straybit.targets.stores.driver import (
+    ABSENT_KEY,
+    FollowerError,
+    LoginError,
+    before_sending,
+    ranges_of,
+)
 from straybit.targets.stores.http import HttpDriver, StatusError
+from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.settings import DEFAULT, StoreSettings
 
+_CHUNK_BYTES = 65_536
 _ALIVE = 1
 """The status of a member."""
 _READ_REPLICA_TAGS = frozenset({"nonvoter", "read_replica"})
@@ -29,15 +37,18 @@ class ConsulSettings(StoreSettings, frozen=True, kw_only=True):
     durability: ClassVar[Mapping[str, str]] = {"consistency": "or consistent, stale"}
 
 
-class ConsulDriver(HttpDriver[ConsulSettings]):
+class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
     """Each server takes writes, and passes them on to the leader."""
 
     settings_type = ConsulSettings
     refusals: ClassVar[Mapping[int, type[RefusedError]]] = {403: LoginError, 413: RefusedError}
 
+    @property
+    def _headers(self) -> dict[str, str]:
+        return {"X-Consul-Token": self.settings.token} if self.settings.token else {}
+
     def _ask(self, method: str, path: str, body: bytes | None = None) -> Any:  # noqa: ANN401 - JSON
-        headers = {"X-Consul-Token": self.settings.token} if self.settings.token else {}
-        with self._reply(method, f"/v1/{path}", body, headers) as reply:
+        with self._reply(method, f"/v1/{path}", body, self._headers) as reply:
             if reply.status == 404 and "X-Consul-Index" in reply.headers:
                 return []
             if reply.status != 200:
@@ -107,6 +118,30 @@ class ConsulDriver(HttpDriver[ConsulSettings]):
     def remove_data(self) -> None:
         """See Driver."""
         self._ask("DELETE", self._path("", "recurse"))
+
+    def log_end(self) -> int:
+        """See LogDriver."""
+        return int(self._statistics("raft")["last_log_index"])
+
+    def log_size(self) -> int | None:
+        """See LogDriver."""
+        settings = self._ask("GET", "agent/self").get("DebugConfig", {})
+        return int(settings.get("RaftTrailingLogs", 0)) or None
+
+    def write_filler(self) -> int:
+        """See LogDriver. This is an entry of Raft that stores nothing."""
+        self.delete(ABSENT_KEY)
+        return 0
+
+    def trim_log(self) -> None:
+        """See LogDriver. A server does that for each backup, whose content is not needed."""
+        with self._request() as connection:
+            connection.request("GET", "/v1/snapshot?stale", headers=self._headers)
+            with connection.getresponse() as response:
+                while response.read(_CHUNK_BYTES):
+                    pass
+                if response.status != 200:
+                    raise StatusError(response.status, f"no snapshot: {response.reason}")
 
 
 def _value_in(pair: Mapping[str, Any]) -> bytes:

@@ -10,8 +10,9 @@ from http.client import HTTPConnection
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.targets.stores.driver import BATCH, FollowerError, LoginError, ranges_of
+from straybit.targets.stores.driver import ABSENT_KEY, BATCH, FollowerError, LoginError, ranges_of
 from straybit.targets.stores.http import HttpDriver, HttpReply, StatusError, exchange
+from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.settings import StoreSettings
 
 TOKEN_LIFETIME_S = 60.0
@@ -31,7 +32,7 @@ class EtcdSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class EtcdDriver(HttpDriver[EtcdSettings]):
+class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
     """Each member takes writes, and passes them on to the leader."""
 
     settings_type = EtcdSettings
@@ -127,6 +128,15 @@ class EtcdDriver(HttpDriver[EtcdSettings]):
     def remove_data(self) -> None:
         """See Driver."""
         self.ask("/v3/kv/deleterange", self._range("", ""))
+
+    def log_end(self) -> int:
+        """See LogDriver."""
+        return int(self.ask("/v3/maintenance/status", {})["raftIndex"])
+
+    def write_filler(self) -> int:
+        """See LogDriver. This is an entry of Raft, but unlike a put, it leaves no revision."""
+        self.delete(ABSENT_KEY)
+        return 0
 
 
 def _encode(data: bytes) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from typing import ClassVar, Literal
 
@@ -10,8 +10,10 @@ import pg8000.native
 from pg8000.exceptions import DatabaseError
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.replication import EndlessLogError
 from straybit.targets.stores import patroni
 from straybit.targets.stores.driver import FollowerError, LoginError
+from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.targets.stores.sql import NoTableError, SqlDriver, SqlResult
 
@@ -36,6 +38,18 @@ UNION SELECT bool_and(state IS NULL OR state = 'streaming' AND
     now() - reply_time < current_setting('wal_receiver_status_interval')::interval + '3 s')
 FROM pg_stat_replication WHERE NOT pg_is_in_recovery()
 """
+_ENDLESS_SLOTS = """
+SELECT slot_name FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL
+    AND coalesce(current_setting('max_slot_wal_keep_size', true), '-1') = '-1'
+"""
+# A file's name begins with its timeline, which a failover changes.
+_FILES_UP_TO = """
+SELECT name FROM pg_ls_waldir()
+WHERE length(name) = 24 AND substr(name, 9) <= substr(pg_walfile_name('{lsn}'), 9) COLLATE "C"
+"""
+FILLER_ROWS = 1000
+FILLER_ROW_BYTES = 1000
+"""A much longer value would be compressed."""
 
 
 class PostgresSettings(StoreSettings, frozen=True, kw_only=True):
@@ -56,7 +70,7 @@ class PostgresSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection]):
+class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogDriver):
     """A standby answers reads, and refuses writes."""
 
     settings_type = PostgresSettings
@@ -112,7 +126,7 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection]):
 
     def require_leader(self) -> None:
         """See Connection."""
-        if self.ask("SELECT pg_is_in_recovery()").rows[0][0]:
+        if self._is_standby():
             raise FollowerError
 
     def require_health(self) -> None:
@@ -127,7 +141,51 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection]):
 
     def remove_data(self) -> None:
         """See Driver."""
-        self.ask(f"DROP TABLE IF EXISTS {self._table}")
+        self.ask(f"DROP TABLE IF EXISTS {self._table}, {self._table}_filler")
+
+    # -- the log -----------------------------------------------------------------------------------
+
+    def log_end(self) -> int:
+        """See LogDriver."""
+        return int(self.ask("SELECT pg_current_wal_insert_lsn() - '0/0'").rows[0][0])
+
+    def has_dropped(self, position: int) -> bool:
+        """See LogDriver. Only the primary's files count."""
+        high, low = divmod(position, 2**32)
+        files = _FILES_UP_TO.format(lsn=f"{high:X}/{low:X}")
+        return self._is_standby() or not self.ask(files).rows
+
+    def write_filler(self) -> int:
+        """See LogDriver."""
+        table = f"{self._table}_filler"
+        rows = f"SELECT repeat('x', {FILLER_ROW_BYTES}) FROM generate_series(1, {FILLER_ROWS})"
+        self.ask(f"CREATE TABLE IF NOT EXISTS {table} (value text); INSERT INTO {table} {rows}")
+        return FILLER_ROWS * FILLER_ROW_BYTES
+
+    def remove_filler(self) -> None:
+        """See LogDriver."""
+        self.ask(f"DROP TABLE IF EXISTS {self._table}_filler")
+
+    def drop_replicas(self, hosts: Collection[str]) -> None:
+        """See LogDriver. A primary does that after `wal_sender_timeout`."""
+        for pid, host in self.ask("SELECT pid, host(client_addr) FROM pg_stat_replication").rows:
+            if host in hosts:
+                self.ask(f"SELECT pg_terminate_backend({pid})")
+
+    def trim_log(self) -> None:
+        """See LogDriver. A primary does that after `checkpoint_timeout`."""
+        if self._is_standby():
+            return
+        if slots := self.ask(_ENDLESS_SLOTS).rows:
+            raise EndlessLogError(
+                f"{self.node.name} keeps all of it for the replication slot {slots[0][0]}\n"
+                "So no standby needs a full copy, but a long outage can fill the disk. "
+                "`max_slot_wal_keep_size` limits that."
+            )
+        self.ask("CHECKPOINT")
+
+    def _is_standby(self) -> bool:
+        return bool(self.ask("SELECT pg_is_in_recovery()").rows[0][0])
 
 
 def _field_of(error: Exception, name: str) -> str:

@@ -26,12 +26,14 @@ from straybit.targets.stores.driver import (
     batches_of,
     before_sending,
 )
+from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.settings import Count, StoreSettings
 
 MAX_LAG_S = 2
 """A link counts as up for a minute after it was cut, but the primary sees the lag at once."""
 WAIT_SHARE = 0.9
 """The part of its time limit for which a write waits for replicas."""
+FILLER = b"x" * 65_536
 
 _REPLACE = "return redis.call('GET', KEYS[1]) == ARGV[2] and redis.call('SET', KEYS[1], ARGV[1])"
 
@@ -58,7 +60,7 @@ class _SocketConnection(redis.Connection):
         return self._open_socket()
 
 
-class RedisDriver(Driver[RedisSettings, redis.Connection]):
+class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and refuses writes."""
 
     settings_type = RedisSettings
@@ -196,6 +198,46 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
 
     def _name_of(self, key: str) -> str:
         return f"{self.run.name}:{key}"
+
+    # -- the log -----------------------------------------------------------------------------------
+
+    def log_end(self) -> int:
+        """See LogDriver. A position is an offset in the stream of commands."""
+        return self._replication_number("master_repl_offset")
+
+    def has_dropped(self, position: int) -> bool:
+        """See LogDriver."""
+        if not self._replication_number("repl_backlog_active"):
+            return True
+        return self._replication_number("repl_backlog_first_byte_offset") > position + 1
+
+    def log_size(self) -> int:
+        """See LogDriver."""
+        return self._replication_number("repl_backlog_size")
+
+    def _replication_number(self, name: str) -> int:
+        if match := re.search(rf"\b{name}:(\d+)", self._text("INFO", "replication")):
+            return int(match[1])
+        raise OSError(f"INFO has no {name}")
+
+    def write_filler(self) -> int:
+        """See LogDriver. It overwrites one key."""
+        self.ask("SET", self._filler_key(), FILLER)
+        return len(FILLER)
+
+    def remove_filler(self) -> None:
+        """See LogDriver."""
+        self.ask("DEL", self._filler_key())
+
+    def _filler_key(self) -> str:
+        return f"{self._hash_of(self._find_own_tag())}:filler"
+
+    def drop_replicas(self, hosts: Collection[str]) -> None:
+        """See LogDriver. Until `repl-timeout`, a primary buffers all that a silent one lacks."""
+        clients = self._text("CLIENT", "LIST", "TYPE", "replica")
+        for number, host in re.findall(r"\bid=(\d+) addr=(\S+):\d+", clients):
+            if host.strip("[]") in hosts:
+                self.ask("CLIENT", "KILL", "ID", number)
 
     # -- the node ----------------------------------------------------------------------------------
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.stores.connection import Kind
@@ -30,6 +30,15 @@ def ask_for_leaders(
         return None
 
     return dict(zip(nodes, on_each(why_no_leader, nodes, clock), strict=True))
+
+
+def find_follower(store: Store, clock: WorkloadClock, *, skip: Collection[str]) -> str:
+    """Return the last node that neither leads nor is in `skip`. Raises UnsupportedError."""
+    nodes = [node for node in store.nodes_with(Kind.LEADER) if node not in skip]
+    for node, reason in reversed(ask_for_leaders(store, nodes, clock).items()):
+        if reason is not None:
+            return node
+    raise UnsupportedError(f"{store.name} has no follower that is present")
 
 
 def find_leader(store: Store, clock: WorkloadClock, *, skip: Collection[str]) -> str:

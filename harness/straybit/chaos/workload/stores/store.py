@@ -13,6 +13,7 @@ from straybit.chaos.workload.stores.connection import Connection, Kind
 from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.stores.pool import Connect, ConnectionPool
 from straybit.chaos.workload.stores.quota import Quota
+from straybit.chaos.workload.stores.replication import ReplicationLog
 
 OPERATION_TIMEOUT_S = 10.0
 """Time limit for one write or read by a user's command or client."""
@@ -73,6 +74,8 @@ class Store:
     """Whether a value may be a text of several kilobytes, which reads return whole."""
     replicates_one_log: bool = False
     """Whether its replicas apply the same writes, even those that were never acknowledged."""
+    log: ReplicationLog | None = None
+    """That log, if straybit can outrun it."""
     load: Load | None = None
     """How hard it is written, beyond a few writes a second through each node."""
     probed_kinds: Collection[Kind] = ()

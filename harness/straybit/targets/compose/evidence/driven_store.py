@@ -25,10 +25,13 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.references import UnresolvedError, resolve
 from straybit.targets.compose.disks.volumes import mounts_of
+from straybit.targets.compose.evidence.driven_log import DrivenLog
+from straybit.targets.compose.known.facts import known_stores
 from straybit.targets.compose.node_names import node_of
 from straybit.targets.stores.broker import BrokerDriver
-from straybit.targets.stores.catalog import driver_for, replicates_one_log
+from straybit.targets.stores.catalog import driver_for, replicates_one_log, usual_kind
 from straybit.targets.stores.driver import Driver, FollowerError, LoginError, UnsupportedServerError
+from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.node import StoreNode, StoreRun
 from straybit.targets.stores.settings import SECRETS, StoreSettings
 
@@ -45,6 +48,8 @@ class DrivenStore:
         self.name = name
         self.is_kept = False
         """Whether its data must stay, because a test has failed."""
+        self.is_temporary = False
+        """Whether straybit has created its containers and volumes, and will remove them."""
         self._services = services
         self._driver = driver_for(settings.kind)
         self._run: StoreRun[Any] = StoreRun()
@@ -201,8 +206,26 @@ class DrivenStore:
             topics=self._run.topics,
             reads_own_logs=True,
         )
+        store.log = self._log_of(store)
         self._stores.append(store)
         return store
+
+    def _log_of(self, store: Store) -> DrivenLog | None:
+        for known in known_stores():
+            if known.full_copy and known.kind == usual_kind(self.settings.kind):
+                return DrivenLog(
+                    store, known.full_copy, services=self._services, is_temporary=self.is_temporary
+                )
+        return None
+
+    def why_no_copy_test(self) -> str:
+        """Return what speaks against a drafted test of a full copy, in a store that has those."""
+        if not issubclass(self._driver, LogDriver):
+            return ""
+        if not self._errors_of(lambda one: one.require_leader()):
+            return "it has no follower"
+        log = self._log_of(self.new_store())
+        return log.why_not_drafted() if log else ""
 
     # -- during tests, and after them --------------------------------------------------------------
 

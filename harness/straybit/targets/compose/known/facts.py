@@ -97,6 +97,30 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     remedy: str = ""
 
 
+class FullCopyFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How a node catches up without the log. The store's driver must be a `LogDriver`.
+
+    These are patterns for a node's output:
+    `receipt` says that it has installed a full copy.
+    `refusal` says that it cannot catch up. Set it only if the store does not repair that by itself.
+    `dropped` has the `position` up to which it has dropped its log, if the driver cannot ask.
+    `greeting` comes with each start, at the level of the others, and may have the log's `size`.
+
+    `init` drafts a test for at least `min_nodes`, whose logs have at most the `quick_size`.
+    `advice` says how to make them shorter. `ReplicationLog` describes the other members.
+    """
+
+    receipt: str
+    advice: str
+    refusal: str = ""
+    dropped: str = ""
+    greeting: str = ""
+    quick_size: int = 0
+    min_nodes: int = 2
+    clients: int = 1
+    max_in_flight: int = 0
+
+
 class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A store. `group` names its nodes, and `writes` tells the user what its commands send.
 
@@ -147,6 +171,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     can_coordinate: bool = False
     failovers: tuple[FailoverMode, ...] = ()
     weaknesses: tuple[Weakness, ...] = ()
+    full_copy: FullCopyFacts | None = None
     mention: str = ""
     first_start: str = ""
     offline: dict[str, str] = {}

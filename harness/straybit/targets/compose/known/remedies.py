@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import TrialHistory
 from straybit.targets.compose.known.facts import KnownStore, Weakness, has_process, store_in
 from straybit.targets.compose.network.traffic import without_port
@@ -37,6 +38,8 @@ def explain_history(
     if store is None or any(other is not store for other in suspects):
         return
     faults = {period.kind for period in history.periods if store in stores_of(period.services)}
+    if any(copy.refusal and not copy.receipt for copy in history.full_copies):
+        faults = {OUTRUN}
     lines = [line for own in processes.values() if store_in(own) is store for line in own]
     own = [settings for settings in driven if store in stores_of(settings.nodes)]
     yield from explain_risks(store, risks, faults=faults, command_lines=lines, driven=own)

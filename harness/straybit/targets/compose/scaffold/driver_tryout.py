@@ -91,6 +91,7 @@ class DriverTryout:
             error="".join(problems[:1]),
             has_leader=has_leader,
             candidates=driven.count_candidates(),
+            why_no_copy_test=driven.why_no_copy_test(),
         )
 
     def save_points(self) -> dict[str, str]:

@@ -51,6 +51,8 @@ class TriedStore:
     """How many of its nodes may become the leader."""
     is_unsupported: bool = False
     """Whether a server needs something that the driver lacks."""
+    why_no_copy_test: str = ""
+    """What its running nodes have against a test of a full copy."""
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,46 @@
+"""Whether the full copies that a trial has asked for were made, and then read.
+
+The ledger judges their content, like that of any replica.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.chaos.checkers.ledger import store_logs
+from straybit.chaos.checkers.readings import Reading
+from straybit.chaos.history.full_copy import FullCopy
+from straybit.chaos.history.records import TrialHistory
+
+
+def doubts_about_copies(history: TrialHistory) -> Iterator[str]:
+    """Yield each reason why the absence of harm says nothing about a full copy."""
+    for copy in history.full_copies:
+        if copy.receipt is None:
+            yield (
+                f"{copy}. The receipt is a line in its container's output, "
+                "so it must log there, at the default level"
+            )
+        elif not _was_read(copy, history):
+            yield f"{copy.node} got a full copy, but the writes that it had missed were not read"
+
+
+def has_unread_copy(history: TrialHistory) -> bool:
+    """Return whether a node has installed a copy since the audit has read it."""
+    for copy in history.full_copies:
+        reading = _audit_of(copy, history)
+        if reading and copy.receipt and reading.began < copy.receipt.at:
+            return True
+    return False
+
+
+def _was_read(copy: FullCopy, history: TrialHistory) -> bool:
+    reading = _audit_of(copy, history)
+    if reading is None or copy.receipt is None or reading.began < copy.receipt.at:
+        return False
+    return {*reading.missing, *reading.unread, *reading.expired}.isdisjoint(copy.keys)
+
+
+def _audit_of(copy: FullCopy, history: TrialHistory) -> Reading | None:
+    log = next(log for log in store_logs(history) if log.layout.name == copy.store)
+    return log.audit.get(copy.node)

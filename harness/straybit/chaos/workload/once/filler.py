@@ -1,0 +1,69 @@
+"""Write at full speed, until some nodes have dropped a part of their log.
+
+The filler is in no history, so its amount costs neither memory nor time in the audit.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.protocol import on_each
+from straybit.chaos.workload.recorder import describe_error
+from straybit.chaos.workload.stores.replication import ReplicationLog
+
+FIRST_ROUND_WRITES = 20
+"""Each later round doubles the total, so that a short log gets little."""
+MAX_ROUND_S = 3.0
+
+
+class Filler:
+    """The extra writes of one call of `outrun_log`, to one store or shard."""
+
+    def __init__(self, log: ReplicationLog, clock: WorkloadClock, *, max_bytes: float) -> None:
+        self.writes = 0
+        self.size = 0
+        self.trim_error = ""
+        self._log = log
+        self._clock = clock
+        self._max_bytes = max_bytes
+        self._lock = threading.Lock()
+
+    @property
+    def is_used_up(self) -> bool:
+        """Whether it has written all the bytes that it may."""
+        return self.size >= self._max_bytes
+
+    def write(self, leader: str) -> None:
+        """Write once. Raises OSError."""
+        size = self._log.write_filler(leader)
+        with self._lock:
+            self.writes += 1
+            self.size += size
+
+    def write_round(self, leader: str) -> None:
+        """Write with all clients for a moment. Raises OSError."""
+        goal = max(FIRST_ROUND_WRITES, 2 * self.writes)
+        ends_at = self._clock.now() + MAX_ROUND_S
+
+        def run_client(_: int) -> None:
+            while self.writes < goal and self._clock.now() < ends_at and not self.is_used_up:
+                self.write(leader)
+
+        on_each(run_client, range(self._log.clients), self._clock)
+
+    def find_keepers(self, nodes: Sequence[str], position: int) -> list[str]:
+        """Return the nodes that still have a position. Raises OSError and EndlessLogError."""
+        for node in nodes:
+            try:
+                self._log.trim(node)
+            except OSError as error:  # the user may lack the right, and the timer still runs
+                self.trim_error = describe_error(error)
+        return [node for node in nodes if not self._log.has_dropped(node, position)]
+
+    def remove(self, leader: str) -> None:
+        """Remove it. If that fails, it goes with the other data at the end of the run."""
+        with suppress(OSError):
+            self._log.remove_filler(leader)
