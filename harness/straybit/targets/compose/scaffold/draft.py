@@ -57,6 +57,7 @@ class SuiteDraft:
             self._add_outages(cluster)
             self._add_disk_faults(cluster)
             if len(seen.nodes_of(cluster.services)) > 1:
+                self._add_full_copy(cluster)
                 self._add_storm(cluster)
                 self._add_message(cluster)
                 self._add_write(cluster)
@@ -194,6 +195,17 @@ class SuiteDraft:
             faults = ", ".join(f'{kind}("{name}")' for name in ([group] if is_exact else services))
             seconds = str(failover.lease_s + LEASE_MARGIN_S)
             self._add(templates.COORDINATOR_TEST, coordinator, fault=faults, seconds=seconds)
+
+    def _add_full_copy(self, cluster: SeenCluster) -> None:
+        group = self._description.group_of(cluster.services)
+        if reason := _why_no_full_copy(self._seen, cluster):
+            self._omit("a full copy", cluster, reason)
+        elif not self._leader_source(cluster):
+            self._omit("a full copy", cluster, _NO_GROUP)
+        else:
+            kind = "Kill" if self._seen.unkillable.keys().isdisjoint(cluster.services) else "Pause"
+            argument = f'"{group}"' if group else ""
+            self._add(templates.FULL_COPY_TEST, cluster, kind=kind, group=argument)
 
     def _add_storm(self, cluster: SeenCluster) -> None:
         nodes = self._description.group_of(cluster.services) or cluster.services
@@ -335,6 +347,20 @@ class SuiteDraft:
             self._omit(fault, cluster, "no entry of `groups` has these services")
         else:
             self._add(templates.WRITE_TEST, cluster, group=group, expectation=_NO_KNOWN_LINE)
+
+
+def _why_no_full_copy(seen: SeenApplication, cluster: SeenCluster) -> str:
+    facts = cluster.store.full_copy if cluster.store else None
+    tried = seen.tried_store(cluster)
+    if facts is None:
+        return "straybit cannot tell when a node of this store gets one"
+    if tried is None or tried.error:
+        return "it has no working driver"
+    if facts.refusal:
+        return "its nodes take none by themselves, so trial.outrun_log() may leave one broken"
+    if len(seen.nodes_of(_with_data(cluster))) < facts.min_nodes:
+        return f"that takes {facts.min_nodes} nodes with data"
+    return tried.why_no_copy_test
 
 
 def _node_source(node: str, leader: str) -> str:

@@ -61,6 +61,13 @@ def test_overwrites_and_deletes_survive{suffix}(cluster):
     trial.expect_recovered()
     {promises}
 """
+FULL_COPY_TEST = """
+def test_a_node_catches_up_from_a_full_copy{suffix}(cluster):
+    node = cluster.follower({group})
+    with cluster.trial({kind}(node)) as trial:
+        trial.outrun_log()  # writes until the others have dropped the log that it lacks
+    trial.expect_recovered()
+"""
 STORM_TEST = """
 def test_a_storm_does_no_harm{suffix}(cluster):
     # This has time for a few faults. At night, add --straybit-storm=10m --straybit-seed=random
@@ -112,6 +119,7 @@ ORDER = (
     FAILOVER_TEST,
     PARTITION_TEST,
     MIXED_TEST,
+    FULL_COPY_TEST,
     ROT_TEST,
     POWER_TEST,
     COORDINATOR_TEST,

@@ -2,6 +2,7 @@
 
 import ast
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -167,6 +168,22 @@ def test_only_a_store_that_can_fail_over_must_do_so():
     for drafts in (postgres_pair(), with_keys(PAIR, dict.fromkeys("ab", "etcd"))):
         assert FAILOVER not in drafts.tests
         assert "No test of a failover" in drafts.omissions
+
+
+def test_a_full_copy_is_drafted_where_it_is_quick_and_safe():
+    """Each omission has its reason."""
+    assert 'follower("etcd")\n    with cluster.trial(Kill(node))' in with_keys().tests
+    assert "Pause(node)) as trial:\n        trial.outrun" in with_keys(unkillable={"a": "x"}).tests
+    slow = replace(tried("etcd", "abc"), why_no_copy_test="it is slow")
+    for drafts, reason in [
+        (Drafts(TRIO, programs=ETCD, stores=[slow]), "it is slow"),
+        (with_keys(PAIR, dict.fromkeys("ab", "etcd")), "that takes 3 nodes"),
+        (postgres_pair(), "its nodes take none by themselves"),
+        (postgres_pair(error="b is unhealthy"), "it has no working driver"),
+        (Drafts(PAIR), "straybit cannot tell"),
+    ]:
+        assert "outrun_log" not in drafts.tests
+        assert re.search(f"No test of a full copy for [^:]+: {reason}", drafts.omissions)
 
 
 def test_no_mode_is_guessed_after_a_failed_login():
