@@ -18,7 +18,7 @@ SECTIONS = {
 MEMBERS = {
     "Cluster": ("",),
     "Partition": ("",),
-    "Trial": ("expect_", "watch", "wait_delivered"),
+    "Trial": ("expect_", "outrun_log", "watch", "wait_delivered"),
     "target.Target": ("",),
     "target.Host": ("run", "link", "port", "s3", "group"),
     "target.System": ("",),
