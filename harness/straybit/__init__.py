@@ -22,11 +22,13 @@ if TYPE_CHECKING:
         SlowDisk,
         WrongClock,
     )
+    from straybit.chaos.faults.membership import Join, Retire
     from straybit.chaos.faults.packet_loss import PacketLoss
     from straybit.chaos.faults.partition import Isolate, Partition
     from straybit.chaos.faults.plan import Step
     from straybit.chaos.faults.power_loss import PowerLoss
     from straybit.chaos.faults.provoke import Provoke
+    from straybit.chaos.faults.rolling_restart import RollingRestart
     from straybit.chaos.faults.split import OneWayCut, Split
     from straybit.chaos.storm.trial import StormTrial
     from straybit.chaos.storm.value import Storm
@@ -56,6 +58,7 @@ __all__ = [
     "FullDisk",
     "InvalidTrial",
     "Isolate",
+    "Join",
     "Kill",
     "OneWayCut",
     "Outcome",
@@ -66,6 +69,8 @@ __all__ = [
     "Provoke",
     "RefusedError",
     "Restart",
+    "Retire",
+    "RollingRestart",
     "Run",
     "SlowDisk",
     "Split",

@@ -22,6 +22,8 @@ MODULE_OF = {
     "RefusedError": "straybit.chaos.workload.stores.connection",
     "Run": "straybit.search.scenarios.run",
     "Step": "straybit.chaos.faults.plan",
+    **dict.fromkeys(("Join", "Retire"), "straybit.chaos.faults.membership"),
+    "RollingRestart": "straybit.chaos.faults.rolling_restart",
     "Storm": "straybit.chaos.storm.value",
     "StormTrial": "straybit.chaos.storm.trial",
     **dict.fromkeys(("OneWayCut", "Split"), "straybit.chaos.faults.split"),

@@ -85,7 +85,7 @@ LAYERS = (
     ("backends",),
     ("chaos.checkers", "chaos.instruments"),
     ("chaos.workload.once", "chaos.workload.mixed", "chaos.workload.messages"),
-    ("chaos.workload.catalog", "chaos.workload.discovery", "chaos.disks"),
+    ("chaos.workload.catalog", "chaos.workload.discovery", "chaos.disks", "chaos.maintenance"),
     ("chaos.faults", "chaos.site", "chaos.network", "chaos.network_toxics"),
     ("chaos.trial",),
     ("chaos",),

@@ -26,7 +26,6 @@ class ManualFaults:
 
     def __init__(self, site: Site, log: FaultLog) -> None:
         self._site = site
-        self._without_receipts = replace(site, receipts=[])
         self._machines = site.machines
         self._log = log
         self._is_timed = False
@@ -79,7 +78,8 @@ class ManualFaults:
 
     def begin(self, *values: Kill | Pause | Restart) -> None:
         """Interrupt services until `restart` or `unpause`."""
-        faults = [fault for value in values for fault in value.bind(self._without_receipts)]
+        without_receipts = replace(self._site, receipts=[])
+        faults = [fault for value in values for fault in value.bind(without_receipts)]
         self._site.require_described(name for fault in faults for name in fault.services)
         with self._all_or_none():
             for group in group_by_instant(faults):

@@ -12,6 +12,7 @@ from straybit.chaos.disks import Disks
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
+from straybit.chaos.maintenance import Maintenance
 from straybit.chaos.network import ClusterNetwork
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.chaos.workload.pacer import WorkloadClock
@@ -67,6 +68,7 @@ class Site:
     system: InstrumentedSystem | None = None
     """What trials drive and observe. Without it, faults work, but nothing judges them."""
     disks: Disks = field(default_factory=Disks)
+    maintenance: Maintenance = field(default_factory=Maintenance)
     commands: NodeCommands = field(default_factory=NodeCommands)
     tracer: Tracer | None = None
 

@@ -168,6 +168,8 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
     `host` is true if the trial is INVALID because the machine stalled. A retry may succeed.
     `why` explains the outcome in a sentence, and `decided_by` names the checker that gave it.
     `expected` is the outcome that the scenario expects, if any.
+    `longest_outage_s` is the longest time without a successful write.
+    It is None without a workload, and if a pause of the workload may hide a longer time.
 
     Stepped trials also set these fields:
 
@@ -208,6 +210,7 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
     host: bool = False
     decided_by: str = ""
     replay: str = ""
+    longest_outage_s: float | None = None
 
     @property
     def is_surprise(self) -> bool:

@@ -14,6 +14,7 @@ PASSWORD = "tulip-7Hq2"
 
 MD5 = "test_md5_rejects_a_changed_upload"
 KILL = "test_a_killed_node_comes_back"
+ROLL = "test_a_rolling_restart_loses_nothing"
 CUT = "test_a_partition_heals"
 FAILOVER = "test_a_failover_loses_nothing"
 COORDINATOR = "test_an_outage_of_the_coordinator_loses_nothing"

@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import msgspec
 
@@ -61,7 +62,14 @@ class Removal(msgspec.Struct, frozen=True, tag=True):
     run: str
 
 
-Action = DockerCall | ComposeCall | Removal | Revival
+class Creation(msgspec.Struct, frozen=True, tag=True):
+    """Create a container. `body` is the request of the Engine API."""
+
+    name: str
+    body: dict[str, Any]
+
+
+Action = DockerCall | ComposeCall | Creation | Removal | Revival
 
 
 class _Request(msgspec.Struct, frozen=True):
@@ -135,7 +143,9 @@ def _perform(action: Action) -> Sequence[str]:
         if isinstance(action, Revival):
             with closing(find_engine()) as engine:
                 return revive(engine, action)
-        if isinstance(action, ComposeCall):
+        if isinstance(action, Creation):
+            _create(action)
+        elif isinstance(action, ComposeCall):
             _compose(action)
         else:
             ask_docker(action.arguments, env=action.env)
@@ -153,6 +163,14 @@ def _remove_run(run: str) -> list[str]:
             if leftover.run == run:
                 errors += remove(engine, leftover)
     return errors
+
+
+def _create(creation: Creation) -> None:
+    with closing(find_engine()) as engine:
+        engine.ask(
+            lambda api: api.create_container_from_config(creation.body, creation.name),  # type: ignore[no-untyped-call]
+            f"{creation.name} cannot be created",
+        )
 
 
 def _compose(call: ComposeCall) -> None:

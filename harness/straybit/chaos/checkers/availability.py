@@ -143,11 +143,12 @@ def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
     """
     if store.layout.has_no_followers:
         return store.layout.writers
-    for node in store.layout.writers:
+    writers = tuple(node for node in store.layout.writers if node not in store.layout.joined)
+    for node in writers:
         before = [write for write in store.writes if write.node == node and write.ended <= fault_at]
         if not before or not all(write.is_ok for write in before[-TELLING_WRITES:]):
             return ()
-    return store.layout.writers
+    return writers
 
 
 def _lasting(

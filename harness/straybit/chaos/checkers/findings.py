@@ -184,7 +184,8 @@ class TrialFindings:
     def lasting_problems(self) -> tuple[str, ...]:
         """What rules out a recovery, however long the trial waits for its probes."""
         stored = tuple(f"{answer.request} {answer.damage}" for answer in self.clients.stored)
-        return stored or self._aftershock_problems or self.history.away
+        halted = (self.history.halt.reason,) if self.history.halt else ()
+        return stored or halted or self._aftershock_problems or self.history.away
 
     @cached_property
     def _stalls(self) -> list[str]:

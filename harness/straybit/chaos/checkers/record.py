@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.outage import longest_outage_s
 from straybit.chaos.checkers.symptoms import unconfirmed_returns, unnoticed_outages
 from straybit.chaos.checkers.table import exceeded_budgets, explain_outcome
 from straybit.chaos.checkers.validity import blame_host, describe_inherited, why_invalid
@@ -68,6 +69,7 @@ def make_record(findings: TrialFindings) -> records.Trial:
         sticky=findings.is_sticky if history.sticky is None else history.sticky,
         half_life=spread.half_life,
         survives_restart=findings.survives_aftershock,
+        longest_outage_s=longest_outage_s(history),
         requests=len(clients.reread),
         requests_lost=sum(answer.lost for answer in clients.reread),
     )

@@ -48,6 +48,10 @@ class Fault(ABC):
     """Whether a trial applies it at the end of its block, instead of at the beginning."""
     ends_at_once = False
     """Whether a trial ends it right after it has begun, unless its step has a duration."""
+    takes_turns = False
+    """Whether it is one of a series, in which each waits for the recovery from the one before."""
+    changes_members = False
+    """Whether its service joins or leaves the cluster for good."""
     selects_messages = False
     """Whether it is waiting for some message, which the workload must not send."""
 
@@ -69,6 +73,9 @@ class Fault(ABC):
 
     def prepare(self) -> None:  # noqa: B027 - optional
         """Do what must come before the workload, and before the check of the steady state."""
+
+    def choose_victim(self) -> None:  # noqa: B027 - optional
+        """Set `services` just before `apply`, if they depend on who leads by then."""
 
     def aim(self, workloads: WorkloadSet) -> None:  # noqa: B027 - optional
         """Look at what the workload has stored, just before `apply`."""
@@ -112,7 +119,15 @@ class Fault(ABC):
         """Before `revert`, wait until a node has met the fault, unless its receipt shows that."""
 
     def describe_effect(self) -> str:
-        """Return what it has done to a disk, for the reason of the outcome."""
+        """Return what it has done to a disk or a node, for the reason of the outcome."""
+        return ""
+
+    def describe_halt(self) -> str:
+        """Return what it means for the plan that the system has not recovered from it."""
+        return f"the plan stopped after {self.description}"
+
+    def quote_log(self) -> str:
+        """Return the end of the log of a service that it has started, if that may tell why."""
         return ""
 
     def explain_doubt(self) -> str:

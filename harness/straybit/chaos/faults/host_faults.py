@@ -92,7 +92,7 @@ class Restart(msgspec.Struct, frozen=True, tag=True):
 
     def bind(self, site: Site) -> list[Fault]:
         """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
-        return [_Stopped(Restart(node), site) for node in site.members(self.host)]
+        return [CleanStop(Restart(node), site) for node in site.members(self.host)]
 
 
 StorageFault = BitRot | SlowDisk | FullDisk | WrongClock
@@ -255,8 +255,11 @@ class _Paused(_Outage):
         self._machines.unpause(self._node)
 
 
-class _Stopped(_Outage):
+class CleanStop(_Outage):
+    """A service that is asked to stop, and only killed if that takes too long."""
+
     comes_last = True
+    _how_killed = ""
 
     def can_begin_with(self, other: Fault) -> bool:
         """A clean stop takes as long as each node likes."""
@@ -268,3 +271,8 @@ class _Stopped(_Outage):
 
     def _note_effect(self) -> None:
         self._changes.append(f"{self._node} has stopped")
+        self._how_killed = self._site.maintenance.describe_stop(self._node)
+
+    def describe_effect(self) -> str:
+        """See Fault."""
+        return self._how_killed

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 import msgspec
@@ -14,6 +14,9 @@ from straybit.chaos.faults.link_fault import LinkFault
 from straybit.chaos.faults.write_flip import WriteFlip
 from straybit.chaos.site import FaultValue, Site
 from straybit_faults.flip import Flip, FlipIdError, ToxicAim
+
+LEAD_IN_S = 1.0
+"""How long the workload runs before each turn of a roll."""
 
 
 class Step(msgspec.Struct, frozen=True, repr_omit_defaults=True):
@@ -47,6 +50,8 @@ class BoundStep:
     for_s: float | None = None
     part: int = 0
     """Each step with `when_back` begins a new part of its plan."""
+    turn: int = 0
+    """Its place in the row, if its fault `takes_turns`."""
 
     @property
     def is_timed(self) -> bool:
@@ -64,9 +69,24 @@ def bind_plan(values: Iterable[Step | FaultValue | Flip], site: Site) -> list[Bo
             plan = list(map(_with_end, plan))
             part += 1
         for fault in bind(step.fault, site):
+            if fault.takes_turns:
+                turn = sum(one.fault.takes_turns and one.part == part for one in plan)
+                plan.append(BoundStep(fault, step.at_s or LEAD_IN_S, step.for_s or 0.0, part, turn))
+                continue
             for_s = 0.0 if step.for_s is None and fault.ends_at_once else step.for_s
             plan.append(BoundStep(fault, step.at_s, for_s, part))
+    _require_rolls_alone(plan)
     return plan
+
+
+def _require_rolls_alone(plan: Sequence[BoundStep]) -> None:
+    rolls = {step.part: step.fault for step in plan if step.fault.takes_turns}
+    for step in plan:
+        if step.part in rolls and not step.fault.takes_turns:
+            raise FlipIdError(
+                f"{rolls[step.part].name} waits for a healthy cluster, so {step.fault.name} must "
+                "come before or after it; put the later one in a Step with when_back=True"
+            )
 
 
 def _with_end(step: BoundStep) -> BoundStep:

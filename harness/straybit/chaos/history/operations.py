@@ -208,6 +208,8 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     """The nodes that could be read before the fault."""
     replicas: tuple[str, ...] = ()
     """The nodes that showed all writes before the fault, and so must show all later ones."""
+    joined: tuple[str, ...] = ()
+    """The nodes that came during the trial. Those that have left are in none of these lists."""
     holders: dict[str, tuple[str, ...]] = {}
     """For a writer, the nodes that showed all writes through it."""
     copies: int = 1

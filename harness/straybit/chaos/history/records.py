@@ -64,6 +64,13 @@ class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
     """How many steps with `when_back` the plan has up to this one."""
 
 
+class Halt(msgspec.Struct, frozen=True):
+    """Why maintenance went no further. The node that held it up had started at `since`."""
+
+    reason: str
+    since: float
+
+
 class CommandPeriod(msgspec.Struct, frozen=True):
     """A command that the test ran in a node. Its text is not kept."""
 
@@ -276,6 +283,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     left_out: tuple[str, ...] = ()
     """A line for each kind of upload that was not tested."""
     delivery_timed_out: bool = False
+    halt: Halt | None = None
     reverted: float | None = None
     recovery: RecoveryStart | None = None
     had_aftershock: bool = False
@@ -310,6 +318,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     other_messages: dict[str, bool] = {}
     """The noticed messages that other trials changed, and whether that was during this one."""
     exits: tuple[Exit, ...] = ()
+    last_output: str = ""
+    """The end of the log of a node that did not work after maintenance, under a heading."""
     away: tuple[str, ...] = ()
     """A line for each service that the test left paused, stopped or killed."""
     load: MachineLoad = MachineLoad()

@@ -28,6 +28,7 @@ from straybit.chaos.trial import data_expectations
 from straybit.chaos.trial.audit import MIN_CATCH_UP_S
 from straybit.chaos.trial.budgets import budgets_with, to_seconds
 from straybit.chaos.trial.failures import blaming_harm
+from straybit.chaos.trial.outage_expectation import check_outage
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import StormLoad, Workloads
@@ -85,7 +86,7 @@ class StormTrial:
     def __getattr__(self, name: str) -> NoReturn:
         if name.startswith("_") or not callable(getattr(Trial, name, None)):
             raise AttributeError(f"a storm has no attribute {name!r}")
-        methods = ", ".join(["expect_recovered", *Promise])
+        methods = ", ".join(["expect_recovered", "expect_outage", *Promise])
         raise UnsupportedError(f"a storm runs by itself, and has no {name}. It has {methods}")
 
     @contextmanager
@@ -203,6 +204,22 @@ class StormTrial:
             assert self._site.system is not None, "rounds have run on it"
             self._void(f"{doubt}\n{self._site.system.probe_advice}".strip())
 
+    def expect_outage(self, *, at_most_s: float | str) -> None:
+        """Check `Trial.expect_outage` in each round. Most of them must have a verdict."""
+        if not self.record.rounds:
+            raise UnsupportedError("call expect_outage after the `with` block")
+        limit_s = to_seconds(at_most_s) * self._trials.system.slow_motion
+        doubts = unproven_rounds(self.record)
+        for number in sorted(set(self._rounds.finished).difference(doubts)):
+            try:
+                check_outage(self._rounds.history_of(number), limit_s)
+            except InvalidTrial as error:
+                doubts[number] = error.reason
+            except TrialFailed as failure:
+                self._fail(number, str(failure), last_line=f"trial.expect_outage({at_most_s=})")
+        if doubt := describe_majority(self.record, doubts, "have no measured outage"):
+            self._void(doubt)
+
     def expect_fresh_reads(self) -> None:
         """Check `Trial.expect_fresh_reads` in each round. Most of them must have a verdict."""
         self._expect(Promise.FRESH_READS)
@@ -259,7 +276,7 @@ class StormTrial:
     def _void(self, reason: str) -> NoReturn:
         raise InvalidTrial(reason, retry=self._rounds.retry)
 
-    def _fail(self, number: int, reason: str) -> NoReturn:
+    def _fail(self, number: int, reason: str, *, last_line: str = "") -> NoReturn:
         record = self.record
         round_ = record.rounds[number - 1] = msgspec.structs.replace(
             record.rounds[number - 1], verdict=RoundVerdict.FAILED, reason=reason
@@ -276,6 +293,8 @@ class StormTrial:
                 options=self._options,
                 repetitions=repetitions,
             )
+            if last_line:
+                record.failing_test += f"    {last_line}\n"
             introduction = f"Timing varies, so this test repeats it up to {repetitions} times:"
             appendix = f"{introduction}\n\n{record.failing_test.rstrip()}"
             lines.append(appendix)

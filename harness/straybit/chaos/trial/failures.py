@@ -25,7 +25,7 @@ from straybit.chaos.trial.rot_expectations import (
 
 def with_context(history: TrialHistory, message: str) -> str:
     """Add the flips and the replay command to an error message."""
-    lines = [message]
+    lines = [message, history.last_output] if history.last_output else [message]
     lines += [f"flip: {flip}" for flip in history.flips]
     if history.replay:
         lines.append(f"replay: {history.replay}")

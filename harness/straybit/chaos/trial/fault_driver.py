@@ -14,6 +14,7 @@ from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
     ProbeRound,
 )
+from straybit.chaos.trial.catch_up import await_catch_up
 from straybit.chaos.trial.messages import MessageWatch
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import Prober
@@ -56,6 +57,8 @@ class FaultDriver:
             self._messages.wait_delivered(self._system.sent_within_s)
         self._await_evidence(faults)
         self.look_for_symptoms(faults)
+        if any(fault.takes_turns for fault in faults):
+            self._await_symptoms()
         self._log.revert_each(faults)
 
     def _await_evidence(self, faults: Iterable[Fault]) -> None:
@@ -65,7 +68,10 @@ class FaultDriver:
 
     def _follow_plan(self) -> None:
         for change in self._schedule.due(self._clock.now):
-            if change.awaits_recovery:
+            if change.awaits_recovery and change.faults[0].takes_turns:
+                if not await_catch_up(self._observer, change.faults[0]):
+                    self._schedule.changes.clear()
+            elif change.awaits_recovery:
                 Prober(self._observer).await_return()
             elif change.is_end:
                 self._end_early(change.faults)
@@ -80,10 +86,34 @@ class FaultDriver:
             if changes and changes[0].is_end and may_end():
                 self._schedule.skip_wait()
 
+    def bring_forward(self, kind: type, node: str, *, wait: bool) -> None:
+        """Let a node join or leave now, and not at the end of the block."""
+        for fault in self._pending():
+            if (fault.kind, fault.services) == (kind.__name__, (node,)):
+                self._change_members(fault, wait=wait)
+                return
+        raise UnsupportedError(
+            f'this trial has no {kind.__name__}("{node}") that is still to come. '
+            "Pass it to cluster.trial, so that straybit can protect your data first"
+        )
+
+    def _pending(self) -> list[Fault]:
+        """Return the faults that come last, and have yet to begin."""
+        if self.history.halt or self.history.reverted is not None:
+            return []
+        last = (fault for fault in self._steps.untimed if fault.comes_last)
+        return [fault for fault in last if not self._observer.has_applied(fault)]
+
+    def _change_members(self, fault: Fault, *, wait: bool) -> None:
+        self._observer.apply(fault)
+        self._log.revert(fault)
+        if wait and fault.own_probe:
+            await_catch_up(self._observer, fault)
+
     @contextmanager
     def adding(self, faults: Sequence[Fault]) -> Iterator[None]:
         """Add a step to the running trial, for the duration of the block."""
-        if any(fault.needs_preparation for fault in faults):
+        if any(fault.needs_preparation or fault.takes_turns for fault in faults):
             raise UnsupportedError(
                 f"{faults[0].name} must be prepared before the workload; "
                 "pass it to cluster.trial, in a Step if it is to come later"
@@ -191,7 +221,12 @@ class FaultDriver:
         """Apply the faults that come last, and wait until a probe has noticed each outage."""
         self._end_superseded()
         self._await_evidence(self._steps.faults)
-        self._apply([fault for fault in self._steps.untimed if fault.comes_last])
+        while changes := [fault for fault in self._pending() if fault.changes_members]:
+            self._change_members(changes[0], wait=True)
+        self._apply(self._pending())
+        self._await_symptoms()
+
+    def _await_symptoms(self) -> None:
         self._observer.fetch_side_faults()
         if active_unnoticed(self.history, self.history.faults):
             Prober(self._observer).await_each_symptom()

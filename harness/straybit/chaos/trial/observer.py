@@ -138,12 +138,15 @@ class Observer:
 
     def apply(self, *faults: Fault) -> None:
         """Begin one of the trial's own faults, or one group of `group_by_instant`."""
+        for fault in faults:
+            fault.choose_victim()
         if self.workloads is not None and faults[0].is_outage and not self.cut_off():
             self.workloads.write_unless_waiting()  # the latest writes are the easiest to lose
         if self.workloads is not None:
             for fault in faults:
                 fault.aim(self.workloads)
-        with self.workloads.rushing() if self.workloads and faults[0].is_crash else nullcontext():
+        needs_load = faults[0].is_crash or faults[0].takes_turns
+        with self.workloads.rushing() if self.workloads and needs_load else nullcontext():
             periods = self._log.apply_together(faults)
         self._periods |= periods
         self.history.faults += periods.values()
@@ -311,6 +314,11 @@ class Observer:
         """Update the exits."""
         self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
 
+    def fetch_last_output(self) -> None:
+        """Keep the log of the node that maintenance has started last."""
+        logs = (fault.quote_log() for fault in reversed(self._periods))
+        self.history.last_output = next(filter(None, logs), "")
+
     def fetch_away(self) -> None:
         """Update the services that the test has left down or cut off."""
         cut_off = tuple(f"{service} is cut off" for service in sorted(self.cut_off()))
@@ -380,6 +388,8 @@ class Observer:
         self.fetch_all()
         for fault, period in self._periods.items():
             period.effect, period.doubt = fault.describe_effect(), fault.explain_doubt()
+        if history.exits or any(probes.problems for probes in history.probes[-1:]):
+            self.fetch_last_output()
         history.ended = self.subject.clock.now()
         findings = TrialFindings(history)
 

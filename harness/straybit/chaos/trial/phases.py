@@ -360,6 +360,8 @@ class Phases:
         history = self.history
         now = self._clock.now()
         start = self._removal or RecoveryStart(began=now, ended=now)
+        if history.halt is not None:  # that node has had its time
+            start = RecoveryStart(began=history.halt.since, ended=now)
         if since_s is not None:
             start = RecoveryStart(began=history.start + since_s, ended=now)
         history.recovery = msgspec.structs.replace(start, budget=budget)

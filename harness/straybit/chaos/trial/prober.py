@@ -93,6 +93,18 @@ class Prober:
         timeout_s = OVERRUN_FACTOR * self._history.budgets["recovered"]
         self._clock.wait_until(is_back, timeout_s, every_s=self._every_s)
 
+    def check_caught_up(self, since: float, *, only: HealthProbe | None) -> tuple[str, ...]:
+        """Run all probes, and look for the writes from before `since`; or run `only` one probe."""
+        probes = [only] if only else self._with_state(self._health_probes())
+        problems = self._run_round(probes, stage=TrialStage.INTERLUDE)
+        return problems if problems or only else self._check_lag(since)
+
+    def _check_lag(self, since: float) -> tuple[str, ...]:
+        if self._observer.workloads is None:
+            return ()
+        audit = HealthProbe(AUDIT_PROBE, partial(find_lag, self._observer, since))
+        return self._run_round([audit], stage=TrialStage.INTERLUDE)
+
     def check_interlude(self) -> None:
         """Run one round of probes, if the system has yet to recover from faults that have ended."""
         history = self._history
@@ -110,9 +122,7 @@ class Prober:
             probes = self._with_state(self._health_probes())
             if self._run_round(probes, stage=TrialStage.INTERLUDE) or good:
                 return
-        if self._observer.workloads is not None:
-            audit = HealthProbe(AUDIT_PROBE, partial(find_lag, self._observer, since))
-            self._run_round([audit], stage=TrialStage.INTERLUDE)
+        self._check_lag(since)
 
     # -- after it ----------------------------------------------------------------------------------
 
@@ -223,7 +233,7 @@ class Prober:
     def _should_give_up(self, deadline: Deadline) -> bool:
         """Return whether the round that has just failed is the last one."""
         history = self._history
-        if any(rot.rounds[-1].is_down for rot in history.rot):
+        if history.halt or any(rot.rounds[-1].is_down for rot in history.rot):
             return True
         wrong = history.last_state(TrialStage.RECOVERY).wrong
         is_everywhere = wrong and {damage.service for damage in wrong} == set(history.compared)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.plan import BoundStep
@@ -24,7 +26,7 @@ class PlanChange:
     faults: Sequence[Fault]
     is_end: bool
     awaits_recovery: bool = False
-    """Whether this is instead the wait of `when_back`, after which the clock starts again."""
+    """Whether this is instead a wait for the recovery from them. The clock then starts again."""
 
 
 class Schedule:
@@ -33,12 +35,12 @@ class Schedule:
     def __init__(self, plan: Iterable[BoundStep], slow_motion: int) -> None:
         self.changes: deque[PlanChange] = deque()
         timed = [step for step in plan if step.is_timed]
-        for part in sorted({step.part for step in timed}):
+        place = attrgetter("part", "turn")
+        for _, steps in itertools.groupby(sorted(timed, key=place), place):
             if self.changes:
-                self.changes.append(PlanChange(0.0, (), is_end=False, awaits_recovery=True))
-            self.changes += _list_changes(
-                [step for step in timed if step.part == part], slow_motion
-            )
+                latest = self.changes[-1].faults
+                self.changes.append(PlanChange(0.0, latest, is_end=False, awaits_recovery=True))
+            self.changes += _list_changes(steps, slow_motion)
         self._zero: float | None = None
 
     def due(self, now: Callable[[], float]) -> Iterator[PlanChange]:

@@ -50,7 +50,10 @@ class TrialSteps:
         history.plan += tuple(planned)
         self.flips = tuple(fault.flip for fault in self.faults if fault.flip)
         history.flips = tuple(map(str, self.flips))
-        history.host_faults = tuple(fault.name for fault in self.faults if not fault.flip)
+        for fault in (step.fault for step in steps if not step.fault.flip):
+            is_later_turn = fault.takes_turns and history.host_faults[-1:] == (fault.name,)
+            if not is_later_turn:
+                history.host_faults += (fault.name,)
         history.is_control = bool(self.faults) and all(fault.is_control for fault in self.faults)
 
     @property

@@ -27,6 +27,7 @@ from straybit.chaos.errors import (
     UnsupportedError,
     traceback_from,
 )
+from straybit.chaos.faults.membership import Join, Retire
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.steady import PROBES
 from straybit.chaos.trial.acceptance import blame_harm
@@ -46,6 +47,7 @@ from straybit.chaos.trial.flip_expectations import (
 )
 from straybit.chaos.trial.full_copies import OUTRUN_MEGABYTES, OUTRUN_TIMEOUT_S, outrun_logs
 from straybit.chaos.trial.messages import POLL_INTERVAL_S
+from straybit.chaos.trial.outage_expectation import check_outage
 from straybit.chaos.trial.outcome_expectations import (
     HARMLESS,
     check_outcome,
@@ -104,6 +106,7 @@ class Trial(Phases):
     """The evidence of a test's trial that an exception ended, as an INVALID record."""
     _expected: frozenset[Outcome] = frozenset()
     _promises: tuple[Promise, ...] = ()
+    _outage_limits: tuple[float, ...] = ()
     _was_available = False
     _early_harm_line = ""
 
@@ -264,6 +267,23 @@ class Trial(Phases):
         self._driver.finish_plan()
         within_s = self._in_slow_motion(within_s)
         outrun_logs(self._observer, within_s=within_s, max_megabytes=max_megabytes)
+
+        self._check_promises()
+
+    def join(self, service: str, *, wait: bool = True) -> None:
+        """Start the service of this trial's `Join` now, and wait until it has all data.
+
+        With `wait=False`, only wait until it listens, so that your commands can introduce it.
+        Raises TrialFailed if it does not get the data.
+        """
+        self._driver.bring_forward(Join, service, wait=wait)
+        if halt := self.history.halt:
+            with blaming_harm(self.history):
+                fail(self.history, halt.reason)
+
+    def retire(self, node: str) -> None:
+        """Stop the node of this trial's `Retire` now, unless it has exited by itself."""
+        self._driver.bring_forward(Retire, node, wait=False)
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
@@ -432,6 +452,18 @@ class Trial(Phases):
         if self._was_available and (within_s := self.history.available_within_s):
             await_available(self._observer, within_s, meanwhile=self._driver.observe_fault)
 
+    def expect_outage(self, *, at_most_s: float | str) -> None:
+        """Check the longest time without a successful write, through any node of a store.
+
+        Inside the `with` block, this is checked at its end.
+        Raises TrialFailed, or InvalidTrial if the workload paused for longer.
+        """
+        self._require_workload("expect_outage")
+        limit_s = self._in_slow_motion(at_most_s)
+        if self.record is not None:
+            check_outage(self.history, limit_s)
+        self._outage_limits += (limit_s,)
+
     def expect_fresh_reads(self) -> None:
         """Check that no read missed a write that was acknowledged before the read began.
 
@@ -491,8 +523,15 @@ class Trial(Phases):
         history = self.history
         if self._was_available and history.available_within_s and history.reverted:
             check_available(history, history.available_within_s, until=history.reverted)
+        self._check_promises()
+
+    def _check_promises(self) -> None:
         for promise in self._promises:
             history.promise_gaps |= require_promise(promise, history)
+
+            require_promise(promise, self.history)
+        for limit_s in self._outage_limits:
+            check_outage(self.history, limit_s)
 
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.

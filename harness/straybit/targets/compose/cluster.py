@@ -28,6 +28,7 @@ from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.evidence.replacements import ReplacementCheck
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.maintenance.containers import ContainerMaintenance
 from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes, without_port
 from straybit.targets.compose.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
@@ -49,6 +50,7 @@ def compose_site(system: ComposeSystem) -> Site:
         require_described=partial(_require_described, host),
         start_rank=partial(_first_addresses, host),
         disks=_Volumes(system),
+        maintenance=ContainerMaintenance(system),
         commands=_ContainerCommands(host),
         tracer=host.tracer,
         s3=host.s3_endpoints,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, suppress
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -108,6 +109,11 @@ class ComposeHost:
         """Return the caller and the callee of each link that has been used."""
         return [link_ends(link) for link in self.links.survey().used()]
 
+    def driver_probe(self, name: str) -> Callable[[], str] | None:
+        """Return the function that asks a container's driver what is wrong, if it has one."""
+        stores = (store for store in self.driven if name in store.containers)
+        return next((partial(store.why_unhealthy, name) for store in stores), None)
+
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""
         return {name: point for one in self.driven for name, point in one.save_points().items()}
@@ -200,7 +206,7 @@ class ComposeHost:
 
     def terminate(self, name: str) -> None:
         """See Machines."""
-        self.services.stop_together(self.containers_of(name))
+        self.services.stop_together(self.containers_of(name), is_patient=True)
 
     def stop(self, name: str) -> None:
         """Do the same as `terminate`, under its name in version 0.6."""

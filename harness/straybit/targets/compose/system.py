@@ -21,7 +21,6 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
-from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
@@ -109,14 +108,7 @@ class ComposeSystem(InstrumentedSystem):
         self.has_clients: Callable[[], bool] = lambda: False
         """Returns whether the current test brings clients or traffic of its own."""
         self._has_announced_blindness = False
-        self.health = ContainerHealth(
-            host.services,
-            {
-                name: partial(one.why_unhealthy, name)
-                for one in host.driven
-                for name in one.containers
-            },
-        )
+        self.health = ContainerHealth(host.services, host.driver_probe)
         self._log_notices = LogNotices(host.services)
         self._has_had_flips = False
         self._events: list[TrafficEvent] = []

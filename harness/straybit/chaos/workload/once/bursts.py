@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import math
 import threading
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
 
@@ -56,15 +56,19 @@ class Bursts:
         self._bytes_before = load.written_bytes
         self._lock = threading.Lock()
 
-    def start(self, pacer: Pacer) -> None:
-        """Start the clients."""
-        for node in self._keys.layout.writers * CLIENTS_PER_NODE:
+    def start(self, pacer: Pacer, nodes: Collection[str]) -> None:
+        """Start the clients of these nodes."""
+        writers = [node for node in self._keys.layout.writers if node in nodes]
+        for node in writers * CLIENTS_PER_NODE:
             pacer.repeat(partial(self._send_burst, node), after_s=0)
 
     @contextmanager
     def rushing(self) -> Iterator[None]:
         """Write as fast as possible during the block, if this is a storm without a fixed rate."""
         load = self._load
+        if self._is_long_after_fault():  # the next one of a plan must meet the load, too
+            self._rests_from = math.inf
+            self._keys.clock.pause(RUSH_S)
         if self._conditions.storm_s is not None and load.rate is None:
             self._rushes_until_bytes = load.written_bytes + MAX_RUSH_BYTES
             self._keys.clock.pause(RUSH_S)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
 
 from straybit.chaos.history.operations import TrialStage
@@ -28,7 +28,7 @@ RECENT_UNDER_LOAD = 10
 
 
 class SteadyKeys:
-    """Keeps one write and one read going through each node, while `may_write` allows it.
+    """Keeps one write and one read going through each of `nodes`, while `may_write` allows it.
 
     A write that hangs because of a fault could hide a failover, so another begins beside it.
     At any other time, more work would only keep a slow node from recovering,
@@ -36,7 +36,12 @@ class SteadyKeys:
     """
 
     def __init__(
-        self, keys: UniqueKeys, pacer: Pacer, conditions: Conditions, may_write: Callable[[], bool]
+        self,
+        keys: UniqueKeys,
+        pacer: Pacer,
+        conditions: Conditions,
+        may_write: Callable[[], bool],
+        nodes: Collection[str],
     ) -> None:
         self._keys = keys
         self._conditions = conditions
@@ -48,8 +53,10 @@ class SteadyKeys:
         if self._is_cheap:
             slow_s, max_in_flight = CHEAP_SLOW_WRITE_S, CHEAP_WRITES_IN_FLIGHT
         self._slow_s = max(slow_s, SLOW_WRITE_FACTOR * quickest_s)
-        self._writers = {node: pacer.lane(max_in_flight) for node in keys.layout.writers}
-        self._readers = {node: pacer.lane(1) for node in keys.path.readers}
+        self._writers = {
+            node: pacer.lane(max_in_flight) for node in keys.layout.writers if node in nodes
+        }
+        self._readers = {node: pacer.lane(1) for node in keys.path.readers if node in nodes}
         self._last_fault_at = -math.inf
 
         lightness = conditions.lightness if keys.path.reads_singly else 1
@@ -65,7 +72,8 @@ class SteadyKeys:
         self._begin_writes(now)
         if number % WRITES_PER_READ == 0:
             for node, lane in self._readers.items():
-                lane.start(partial(self._read_recent, node), now)
+                if node in keys.store.nodes:  # it may have retired
+                    lane.start(partial(self._read_recent, node), now)
 
     def _begin_writes(self, now: float) -> None:
         if self._is_cheap or self._conditions.has_fault():
@@ -74,7 +82,8 @@ class SteadyKeys:
             return
         hangs_if_begun_by = min(self._last_fault_at, now - self._slow_s)
         for node, lane in self._writers.items():
-            if all(began <= hangs_if_begun_by for began in lane.in_flight):
+            is_due = all(began <= hangs_if_begun_by for began in lane.in_flight)
+            if is_due and node in self._keys.store.nodes:
                 lane.start(partial(self._keys.write, node), now)
 
     def _read_recent(self, node: str) -> None:

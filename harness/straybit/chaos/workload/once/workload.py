@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import Self
@@ -20,6 +20,7 @@ from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
 from straybit.chaos.workload.once.bursts import Bursts
 from straybit.chaos.workload.once.fence import has_caught_up
 from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.members import add_to_layout, remove_from_layout
 from straybit.chaos.workload.once.rounds import KeyRounds
 from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
 from straybit.chaos.workload.once.traffic import SteadyKeys
@@ -56,6 +57,7 @@ class WriteOnce(Workload):
         """The keys that some replica lacked in the latest pass of the audit."""
         self._rounds = KeyRounds(self.keys)
         self._bursts: Bursts | None = None
+        self._send_through: Callable[[Collection[str]], None] = lambda _: None
 
     # -- before the faults -------------------------------------------------------------------------
 
@@ -113,11 +115,26 @@ class WriteOnce(Workload):
             uncounted = keys.load_count if conditions.max_writes == MAX_WRITES else 0
             return self.is_within_limits(keys.attempt_count - uncounted, conditions.max_writes)
 
-        traffic = SteadyKeys(self.keys, pacer, conditions, may_write)
-        pacer.every(traffic.interval_s, traffic.tick, after_s=traffic.interval_s)
         if self.store.load is not None:
             self._bursts = Bursts(keys, self.store.load, conditions)
-            self._bursts.start(pacer)
+
+        def send_through(nodes: Collection[str]) -> None:
+            traffic = SteadyKeys(keys, pacer, conditions, may_write, nodes)
+            pacer.every(traffic.interval_s, traffic.tick, after_s=traffic.interval_s)
+            if self._bursts is not None:
+                self._bursts.start(pacer, nodes)
+
+        send_through(self.store.nodes)
+        self._send_through = send_through
+
+    def admit(self, node: str) -> None:
+        """Extend the running traffic to a node that the store has just got."""
+        add_to_layout(self.keys, node)
+        self._send_through([node])
+
+    def dismiss(self, node: str) -> None:
+        """Go on without a node that has left the store."""
+        remove_from_layout(self.keys, node)
 
     def rushing(self) -> AbstractContextManager[None]:
         """See Workload."""

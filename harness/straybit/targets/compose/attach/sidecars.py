@@ -24,6 +24,7 @@ from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.attach.addresses import AddressBook
 from straybit.targets.compose.attach.hub import HubConnection, Notice
 from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.errors import CannotAttachError
 from straybit.targets.compose.node_names import node_of
 from straybit_faults.attach.frames import Attached, IncomingRoute, Lost
@@ -145,7 +146,8 @@ class Sidecars:
 
     def node_in(self, summary: ContainerSummary) -> str:
         """Return the node of a container, or an empty string if it belongs to no service."""
-        return self._nodes.get(summary.name) or self._application.service_in(summary)
+        name = summary.labels.get(SUBSTITUTES, summary.name)
+        return self._nodes.get(name) or self._application.service_in(summary)
 
     def listening(self, sidecar: Sidecar) -> list[int]:
         """Return the ports on which a service listens; none if it has just exited."""

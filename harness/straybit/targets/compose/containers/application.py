@@ -194,9 +194,13 @@ class Application(ContainerGroup):
         in_profiles: Model = {}
         if missing:
             with suppress(EngineError):
-                in_profiles = self._read_model("--profile=*")["services"]
+                in_profiles = self.model_with_profiles()["services"]
         services |= {service: in_profiles.get(service, {}) for service in missing}
         return {**model, "services": services}
+
+    def model_with_profiles(self) -> Model:
+        """Return the model with the services of all profiles."""
+        return self._read_model("--profile=*")
 
     def _read_model(self, *options: str) -> Model:
         model: Model = json.loads(self.ask_compose(*options, "config", "--format", "json"))

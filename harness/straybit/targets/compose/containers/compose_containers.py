@@ -9,6 +9,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal
 
+import msgspec
+
 from straybit.backends.containers.containers import GRACE_S, Containers, service_of
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import EngineError
@@ -18,13 +20,21 @@ from straybit.quoting import gate
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.limits import LimitWatch
 from straybit.targets.compose.containers.replacement_watch import ReplacementWatch
-from straybit.targets.compose.containers.stopping import StopRefusal, StopRules, find_stop_effects
+from straybit.targets.compose.containers.stopping import (
+    StopEffects,
+    StopRefusal,
+    StopRules,
+    find_stop_effects,
+)
 from straybit.targets.compose.containers.succession import Succession, is_stop_signal
 from straybit.targets.compose.containers.unread_logs import UnreadLogs
 from straybit.targets.compose.errors import LostContainerError
 from straybit_faults.clock import RemoteClock
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
+
+DEFAULT_GRACE_S = 10
+"""The time that `docker stop` gives a service without a `stop_grace_period`."""
 
 
 class ComposeContainers(Containers):
@@ -56,6 +66,8 @@ class ComposeContainers(Containers):
         """How often each container has exited or started."""
         self.failed_early: dict[str, int] = {}
         """The status of each container that has exited with an error before the first fault."""
+        self.leaving: set[str] = set()
+        """The containers that may exit, because a test retires them."""
         self.limits = LimitWatch(application.engine, self, self.details)
         self.unread_logs = UnreadLogs(self)
         self._say = say
@@ -71,9 +83,7 @@ class ComposeContainers(Containers):
         )
         for name in self:
             self._read_details(name)
-        self._keepers = {
-            name: PortKeeper(name, partial(self.inspect, name), say, route) for name in self
-        }
+        self._keepers = {name: self._new_keeper(name) for name in self}
         self._stop_rules = self._find_stop_rules(may_restart)
         self.watch()
         self.forget_finished()
@@ -84,6 +94,9 @@ class ComposeContainers(Containers):
         self._engine_names = {name: summary.name for name, summary in summaries.items()}
         self._succession = Succession({name: summaries[name].labels for name in summaries})
         return summaries
+
+    def _new_keeper(self, name: str) -> PortKeeper:
+        return PortKeeper(name, partial(self.inspect, name), self._say, self.route)
 
     def forget_past(self) -> None:
         """Ignore all exits and log lines so far."""
@@ -134,6 +147,38 @@ class ComposeContainers(Containers):
             keeper.close()
         super().close()
 
+    # -- straybit's own containers -----------------------------------------------------------------
+
+    def switch(self, name: str, id: str) -> None:
+        """Move a name to another container. Neither of them may be running."""
+        addresses = self.details[name].network_settings  # it will get these when it starts
+        self.unread_logs.save(name)
+        self._use_container(name, id)
+        self.details[name] = msgspec.structs.replace(self.details[name], network_settings=addresses)
+
+    def admit(self, name: str, id: str) -> None:
+        """Put a new container under test. It holds nothing that a stop could destroy."""
+        self.starting(name)
+        self.expect_exit(name)
+        self._use_container(name, id)
+        self._check_exit(name)
+        self._engine_names[name] = self.details[name].name
+        self._keepers[name] = self._new_keeper(name)
+        effects = {**self._stop_rules.effects, name: StopEffects()}
+        self._stop_rules = replace(self._stop_rules, effects=effects)
+        self.names = [*self.names, name]
+
+    def forget(self, name: str) -> None:
+        """Undo `admit` for a container that has exited."""
+        self.names = [other for other in self.names if other != name]
+        self._containers = {one: id for one, id in self._containers.items() if one != name}
+        self._keepers[name].close()
+
+    def _use_container(self, name: str, id: str) -> None:
+        self._containers = self._containers | {name: id}  # another thread may be reading
+        self.replacements.note_switch(name, id)
+        self._read_details(name)
+
     # -- the engine's events -----------------------------------------------------------------------
 
     def _dispatch(self, kind: str, id: str, attributes: Mapping[str, str], t: float) -> None:
@@ -158,6 +203,8 @@ class ComposeContainers(Containers):
         elif kind == "start":
             self._signalled.discard(name)
             self._told_to_stop.discard(name)
+        elif kind == "die" and name in self.leaving:
+            self.expect_exit(name)
         elif kind == "die" and name in self._told_to_stop and name in self._succession.waiting:
             self.excuse_stop(name)
         elif kind == "die" and name not in self._signalled and self.is_unexpected(name, t):
@@ -319,13 +366,18 @@ class ComposeContainers(Containers):
             super().unpause(name)
         self._paused_ids.pop(name, None)
 
-    def stop_together(self, names: Collection[str]) -> None:
-        """Stop containers, and those in their namespaces."""
+    def grace_of(self, name: str) -> int:
+        """Return the seconds after which `docker stop` would kill a container."""
+        grace_s = self.details[name].config.stop_timeout
+        return DEFAULT_GRACE_S if grace_s is None or grace_s < 0 else grace_s
+
+    def stop_together(self, names: Collection[str], *, is_patient: bool = False) -> None:
+        """Stop containers, and those in their namespaces. `is_patient` gives each its own grace."""
         to_stop = [name for name in self.with_guests(names) if self.ended(name) is None]
         for name in to_stop:
             self.require_stoppable(service_of(name), "restarted")
         for name in reversed(to_stop):
-            self.terminate(name)
+            self.terminate(name, grace_s=self.grace_of(name) if is_patient else GRACE_S)
 
     def start_together(self, names: Collection[str]) -> None:
         """Start what `stop_together` has stopped, without waiting for health or proxies."""

@@ -127,10 +127,14 @@ class ContainerGroup(ABC):
             lines = [f"{name} did not become healthy."]
             for result in state.health.log[-1:]:
                 lines += _quote_end("Its `healthcheck` printed:", result.output)
+        return "\n".join([*lines, *self.quote_log("Its log ends with:", id)])
+
+    def quote_log(self, heading: str, id: str) -> list[str]:
+        """Return the last lines of a container's log under a heading, if it has any."""
         with suppress(EngineError):
             log = self.engine.ask(lambda api: api.logs(id, tail=LOG_LINES), "it has no log")
-            lines += _quote_end("Its log ends with:", log.decode(errors="replace"))
-        return "\n".join(lines)
+            return _quote_end(heading, log.decode(errors="replace"))
+        return []
 
     def _with_status(self, *words: str) -> list[ContainerSummary]:
         """Return the started containers whose status has one of these words."""

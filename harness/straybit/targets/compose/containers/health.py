@@ -6,7 +6,7 @@ takes several failures to change. That is too slow to time a recovery, so the co
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 
 from straybit.backends import BackendError
@@ -25,26 +25,35 @@ HEALTH_TIMEOUT_S = 10.0
 class ContainerHealth:
     """Runs each container's `healthy` command, or else asks its driver, or its `healthcheck`.
 
-    `drivers` has a function for each container with a driver, which returns what is wrong.
+    For a container with a driver, `driver_probe` returns the function that says what is wrong.
     """
 
     def __init__(
-        self, services: ComposeServices, drivers: Mapping[str, Callable[[], str]] = {}
+        self,
+        services: ComposeServices,
+        driver_probe: Callable[[str], Callable[[], str] | None] = lambda _: None,
     ) -> None:
         self._services = services
-        healthy = services.hints.healthy
-        self._drivers = {
-            name: ask for name, ask in drivers.items() if service_of(name) not in healthy
-        }
-        # A node that is meant to be healthy counts even if it has exited before the first test.
-        self._names = list(dict.fromkeys([*services.names, *services.hints.healthy]))
+        self._driver_probe = driver_probe
+        self._first_names = services.names
+
+    @property
+    def _names(self) -> list[str]:
+        """A node that is meant to be healthy counts even if it has exited before the first test."""
+        services = self._services
+        names = dict.fromkeys([*self._first_names, *services.names, *services.hints.healthy])
+        return [name for name in names if name not in services.leaving]
+
+    def _driver_of(self, name: str) -> Callable[[], str] | None:
+        has_own_command = service_of(name) in self._services.hints.healthy
+        return None if has_own_command else self._driver_probe(name)
 
     def absent(self) -> list[str]:
         """Return a line for each container that is not running. Raises BackendError."""
         lines = []
         for name in self._services.names:
             status = self._services.status(name)
-            if status != "running":
+            if status != "running" and name not in self._services.leaving:
                 lines.append(f"{name} is {status}")
         return lines
 
@@ -56,16 +65,17 @@ class ContainerHealth:
 
     def has_command(self, name: str) -> bool:
         """Return whether a container has a `healthy`, a driver or a `healthcheck`."""
-        return name in self._drivers or self._command_of(name) is not None
+        return bool(self._driver_of(name) or self._command_of(name))
 
     def failure_of(self, name: str) -> str:
         """Return how the command of one container fails; "" if it passes, or if there is none."""
         services = self._services
         if name not in services.names and service_of(name) not in services.hints.healthy:
             return ""  # a job that has finished
-        if name in self._drivers and services.is_down_on_purpose(name):
+        ask_driver = self._driver_of(name)
+        if ask_driver and services.is_down_on_purpose(name):
             return f"{name} is not running"  # a paused one would let the driver time out
-        if not (reason := self._drivers[name]() if name in self._drivers else self._run(name)):
+        if not (reason := ask_driver() if ask_driver else self._run(name)):
             return ""
         return (
             f"{name} is unhealthy: {reason}" if services.running(name) else f"{name} is not running"

@@ -39,7 +39,7 @@ class ReplacementWatch:
         self._found_at = time.monotonic()
         self._started_ids = {name: containers.id_of(name) for name in containers}
         self._replaced_at: dict[str, float] = {}
-        self._extra_ids: dict[str, str] = {}
+        self._extra_ids: set[str] = set()
 
     def started_id(self, name: str) -> str:
         """Return the id of the last container that has run under a name."""
@@ -66,7 +66,7 @@ class ReplacementWatch:
 
     def _await_replacement(self, name: str, id: str) -> None:
         def is_done() -> bool:
-            is_known = id in (self._started_ids[name], self._extra_ids.get(name))
+            is_known = id == self._started_ids[name] or id in self._extra_ids
             return is_known or self._containers.lost
 
         LIVE.wait_until(is_done, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
@@ -86,10 +86,15 @@ class ReplacementWatch:
         self._replaced_at[name] = time.monotonic()
         self._started_ids[name] = self._containers.id_of(name)
 
+    def note_switch(self, name: str, id: str) -> None:
+        """Record that straybit itself has moved a name, and kept the container that had it."""
+        self._extra_ids.add(self._started_ids.get(name, id))
+        self._started_ids[name] = id
+
     def _refuse_rival(self, name: str, id: str, t: float) -> None:
         """Handle a container that has started in the place of one that still exists."""
         self._succession.waiting.pop(name, None)
-        self._extra_ids[name] = id
+        self._extra_ids.add(id)
         if t > self._found_at:  # the engine also sends the events of the second before
             self._containers.lose(
                 name, "it has two containers; remove the old one before the new one starts"

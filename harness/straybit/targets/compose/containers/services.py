@@ -185,7 +185,8 @@ class ComposeServices(ComposeContainers):
         for service, command in commands.items():
             replicas = self.replicas_of(service) if self.covers_replicas else []
             by_container |= dict.fromkeys(replicas or [service], command)
-        return by_container
+        retired = self.leaving.difference(self.names)
+        return {name: command for name, command in by_container.items() if name not in retired}
 
     def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
         """Set `baseline_states` from the output after two runs without a fault.

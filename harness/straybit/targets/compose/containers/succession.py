@@ -14,6 +14,9 @@ from typing import NamedTuple
 from straybit.backends.containers.containers import NUMBER, ONE_OFF, SERVICE
 from straybit.targets.compose.containers.application import PROJECT
 
+SUBSTITUTES = "straybit.substitutes"
+"""The label of a container that straybit runs instead of another, with the name of that one."""
+
 
 class _Place(NamedTuple):
     project: str
@@ -45,7 +48,7 @@ class Succession:
 
 
 def _place_of(labels: Mapping[str, str]) -> _Place | None:
-    if labels.get(ONE_OFF) != "False":
+    if labels.get(ONE_OFF) != "False" or SUBSTITUTES in labels:
         return None
     return _Place(labels.get(PROJECT, ""), labels.get(SERVICE, ""), labels.get(NUMBER, ""))
 
@@ -55,10 +58,10 @@ def is_stop_signal(sent: str, stop_signal: str) -> bool:
 
     Both are names or numbers. `stop_signal` is the container's own, and is empty for the default.
     """
-    return _signal_number(sent) in (signal.SIGKILL, _signal_number(stop_signal or "SIGTERM"))
+    return signal_number(sent) in (signal.SIGKILL, signal_number(stop_signal or "SIGTERM"))
 
 
-def _signal_number(text: str) -> int | None:
+def signal_number(text: str) -> int | None:
     """Return the number on Linux, or None for a real-time signal, which only ever stops systemd."""
     if text.isdigit():
         return int(text) if int(text) < _FIRST_REAL_TIME_SIGNAL else None

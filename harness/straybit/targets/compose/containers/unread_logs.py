@@ -41,8 +41,9 @@ class UnreadLogs:
                 self._read_new_lines(name)
 
     def _read_new_lines(self, name: str) -> None:
-        lines = self._containers.whole_log(name, after=self._read_until[name])
-        self._read_until[name] = max([self._read_until[name], *(at for at, _ in lines)])
+        after = self._read_until.setdefault(name, 0.0)  # it may have joined later
+        lines = self._containers.whole_log(name, after=after)
+        self._read_until[name] = max([after, *(at for at, _ in lines)])
         self._unread.setdefault(name, []).extend(lines)
 
     def _time_of_last_line(self, name: str) -> float:

@@ -49,6 +49,10 @@ class ClusterDisks:
         self.cut_numbers = itertools.count()
         self._start_order: Sequence[str] = []
         self.is_damaged = False
+        self.disposable: set[str] = set()
+        """The containers whose data a restore discards, because it is not in the user's volumes."""
+        self.before_restore = ExitStack()
+        """Undoes what else a test has changed on private disks."""
 
     def consult(
         self,
@@ -101,6 +105,8 @@ class ClusterDisks:
 
     def require_restorable(self, *damaged: str) -> None:
         """Refuse unless these containers, and all that they depend on, can be put back."""
+        if self._protection is not None:
+            self._require_saved(self._protection.names)
         self.require_possible(*damaged)
         if reason := self.missing_permission():
             raise VolumeRefusedError(reason)
@@ -170,6 +176,7 @@ class ClusterDisks:
             self._require_restartable(users)
             with around_restart():
                 self._protect(PrivateVolumes, users)
+            self.disposable = set(self.nodes())
 
     def _protect(self, kind: type[SavedVolumes | PrivateVolumes], users: Iterable[str]) -> None:
         """Interrupt the nodes to protect their volumes. No other place does so before a fault."""
@@ -201,6 +208,8 @@ class ClusterDisks:
     def _require_saved(self, saved: Collection[str]) -> None:
         for name, mounts in self.nodes().items():
             if not volumes.volumes_in(mounts).issubset(saved):
+                if name in self.disposable:
+                    raise VolumeRefusedError(f"{name} has a new volume. Use a test of its own")
                 raise VolumeRefusedError(
                     f"the new container of {name} has a volume that is not in the snapshot. "
                     "Replace it before the test's first fault of a disk, or let it keep its volumes"
@@ -254,6 +263,8 @@ class ClusterDisks:
         The snapshot is removed, unless the restore fails.
         """
         with DeferredSignals():
+            self.before_restore.close()
+            self.disposable = set()
             self._finder.forget()
             protection, self._protection = self._protection, None
             was_damaged, self.is_damaged = self.is_damaged, False

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 
 import msgspec
 
@@ -28,6 +29,17 @@ NO_SPACE = re.compile("no space left on device|ENOSPC", re.IGNORECASE)
 """The text and the name of the error that Linux returns."""
 
 
+@contextmanager
+def explaining(fault: str) -> Iterator[None]:
+    """Name a fault in the block's refusal, and turn an error of the engine into InvalidTrial."""
+    try:
+        yield
+    except VolumeRefusedError as error:
+        raise VolumeRefusedError(f"{fault} is refused: {error}.") from None
+    except BackendError as error:
+        raise InvalidTrial(f"{fault} could not be applied: {error}") from None
+
+
 class ContainerDisks(NodeDisks):
     """See `NodeDisks`. Raises FlipIdError, before any change, if these must not have the fault."""
 
@@ -38,7 +50,7 @@ class ContainerDisks(NodeDisks):
         self._host = host = system.backend
         self._services = host.services
         self._disks = system.disks
-        self._fault = fault
+        self._explaining = partial(explaining, fault)
         self._containers = [name for member in members for name in host.containers_of(member)]
         self.nodes = tuple(map(host.node_of, self._containers))
         with self._explaining():
@@ -54,15 +66,6 @@ class ContainerDisks(NodeDisks):
                 raise VolumeRefusedError(
                     f"{user} mounts one of the same volumes. Name a group with both"
                 )
-
-    @contextmanager
-    def _explaining(self) -> Iterator[None]:
-        try:
-            yield
-        except VolumeRefusedError as error:
-            raise VolumeRefusedError(f"{self._fault} is refused: {error}.") from None
-        except BackendError as error:
-            raise InvalidTrial(f"{self._fault} could not be applied: {error}") from None
 
     @property
     def _agent(self) -> AgentProcess:

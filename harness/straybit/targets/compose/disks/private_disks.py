@@ -48,9 +48,10 @@ class PrivateDisks:
     ) -> None:
         self._needs = dict(needs)
         self._engine = engine
-        self._guardian = guardian
+        self.guardian = guardian
         self._run = _run_of(project)
-        self._labels = {RUN: self._run, OWNER: this_owner()}
+        self.labels = {RUN: self._run, OWNER: this_owner()}
+        """A container with these is removed with the disks."""
         self._links: dict[str, str] = {}
         self.covers = covers
         self.may_cover = False
@@ -74,9 +75,7 @@ class PrivateDisks:
 
     def _create(self) -> None:
         images = f"--mount=type=volume,dst={protocol.IMAGES}"
-        self.agent = AgentProcess(
-            [images, *self.covers.agent_arguments(self._engine)], self._labels
-        )
+        self.agent = AgentProcess([images, *self.covers.agent_arguments(self._engine)], self.labels)
         with clean_up_on_error(self.remove):
             request = protocol.CreateDisks(MAX_VOLUME_BYTES, self._links, self._needs)
             devices = self.agent.ask(request, dict[str, str])
@@ -105,8 +104,8 @@ class PrivateDisks:
         if self.may_cover:
             arguments = self.covers.agent_arguments(self._engine)
             self._call(["run"], ["--rm", *arguments, protocol.UNCOVER])
-            self._guardian.do(DockerCall(("volume", "rm", self._run)))
-        self._guardian.do(Removal(self._run))
+            self.guardian.do(DockerCall(("volume", "rm", self._run)))
+        self.guardian.do(Removal(self._run))
 
     def _hold(self) -> None:
         """Make the engine mount what the links lead to, with a container that only waits."""
@@ -121,8 +120,8 @@ class PrivateDisks:
 
     def _call(self, command: Sequence[str], arguments: Collection[str]) -> None:
         """The guardian finishes a call before it cleans up, so nothing can appear too late."""
-        labels = [f"--label={key}={value}" for key, value in self._labels.items()]
-        self._guardian.do(DockerCall((*command, *labels, *arguments)))
+        labels = [f"--label={key}={value}" for key, value in self.labels.items()]
+        self.guardian.do(DockerCall((*command, *labels, *arguments)))
 
 
 def _refusal(error: EngineError) -> VolumeRefusedError:

@@ -15,7 +15,6 @@ from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import STARTED
 
-DEFAULT_GRACE_S = 10
 MAX_STOPS_AT_ONCE = 8
 
 
@@ -23,8 +22,7 @@ def stop_gracefully(containers: ComposeContainers, names: Collection[str]) -> No
     """Stop containers that are on the user's own files. Each gets the time of a `docker stop`."""
 
     def stop(name: str) -> None:
-        grace_s = containers.details[name].config.stop_timeout or DEFAULT_GRACE_S
-        containers.terminate(name, grace_s=grace_s)
+        containers.terminate(name, grace_s=containers.grace_of(name))
 
     LIVE.together([partial(stop, name) for name in names], at_once=MAX_STOPS_AT_ONCE)
     containers.stop_together(names)
@@ -47,7 +45,7 @@ def kill_each(containers: ComposeContainers, names: Collection[str]) -> None:
 def _keep_down(containers: ComposeContainers, names: Collection[str]) -> None:
     """A restart policy may be about to start a node that has exited."""
     if restarting := [name for name in names if containers.status(name) in STARTED]:
-        ask_docker(["stop", "-t", "0", *containers.engine_names(restarting)])
+        ask_docker(["stop", "-t", "0", *map(containers.id_of, restarting)])
         containers.stop_together(names)
 
 

@@ -101,14 +101,20 @@ def _with_variables(command: str, **variables: str) -> str:
     return command
 
 
+def _commands_by_node(host: ComposeHost) -> dict[str, dict[str, str]]:
+    services = host.services
+    commands: dict[str, dict[str, str]] = defaultdict(dict)
+    for key in _KINDS:
+        for container, command in services.by_container(services.hints.commands[key]).items():
+            commands[host.node_of(container)][key] = command
+    return commands
+
+
 def command_clients(host: ComposeHost) -> Store | None:
     """Return all nodes that have such commands, as if they were one store."""
     services = host.services
     hints = services.hints
-    commands: dict[str, dict[str, str]] = defaultdict(dict)
-    for key in _KINDS:
-        for container, command in services.by_container(hints.commands[key]).items():
-            commands[host.node_of(container)][key] = command
+    commands = _commands_by_node(host)
     if not commands:
         return None
 
@@ -117,7 +123,8 @@ def command_clients(host: ComposeHost) -> Store | None:
         # Without a shell, ending a command takes a helper container.
         if timeout_s < OPERATION_TIMEOUT_S and not services.shells.has_shell(container):
             timeout_s = OPERATION_TIMEOUT_S
-        return CommandConnection(services, container, commands[node], max(timeout_s, MIN_TIMEOUT_S))
+        own = commands.get(node) or _commands_by_node(host)[node]  # it may have joined later
+        return CommandConnection(services, container, own, max(timeout_s, MIN_TIMEOUT_S))
 
     return Store(
         "`write` and `read`" if hints.write else "`put` and `get`",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import PurePosixPath
@@ -23,7 +23,7 @@ from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.quoting import gate
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
-from straybit.targets.compose.description.references import UnresolvedError, resolve
+from straybit.targets.compose.description.references import LoginSource, UnresolvedError, resolve
 from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 from straybit.targets.compose.known.facts import known_stores
@@ -56,13 +56,19 @@ class DrivenStore:
         self._pool = ConnectionPool(self._connect)
         self._stores: list[Store] = []
 
-        self.containers = []
+        containers = []
         for service in settings.nodes:
             if not (replicas := services.replicas_of(service)):
                 raise TargetError(f"stores.{name}: {service} is not running. Start it.")
-            self.containers += replicas
+            containers += replicas
+        self._sources: dict[str, LoginSource] = {}
+        self.use(containers, settings)
+
+    def use(self, containers: Sequence[str], settings: StoreSettings) -> None:
+        """Talk to these containers from now on. One that has left may still have the password."""
+        self.containers = containers
         self.settings = settings.for_nodes(len(self.containers))
-        self._sources = {name: services.login_source(name) for name in self.containers}
+        self._sources |= {name: self._services.login_source(name) for name in containers}
         self._nodes = {node.name: node for node in map(self._node_in, self.containers)}
         self._run.nodes = list(self._nodes.values())
 
@@ -123,6 +129,8 @@ class DrivenStore:
             yield bytes(content)
 
     def _connect(self, node: str, timeout_s: float) -> _Driver:
+        if node not in self._nodes:
+            raise ConnectionRefusedError(f"{node} has retired")
         return self._driver(self._nodes[node], timeout_s)
 
     @contextmanager

@@ -55,6 +55,7 @@ class SuiteDraft:
             if seen.is_coordinator(cluster):
                 continue
             self._add_outages(cluster)
+            self._add_roll(cluster)
             self._add_disk_faults(cluster)
             if len(seen.nodes_of(cluster.services)) > 1:
                 self._add_full_copy(cluster)
@@ -86,7 +87,7 @@ class SuiteDraft:
             return ""
         tests = "\n".join(functions)
         imports = "import pytest\n\n" if "pytest." in tests else ""
-        faults = ", ".join(name for name in templates.FAULTS if f"{name}(" in tests)
+        faults = ", ".join(name for name in templates.FAULTS if re.search(rf"\b{name}[(\]]", tests))
         return f"{templates.HEAD}\n{imports}from straybit import {faults}\n\n{tests}"
 
     def _add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
@@ -207,9 +208,24 @@ class SuiteDraft:
             argument = f'"{group}"' if group else ""
             self._add(templates.FULL_COPY_TEST, cluster, kind=kind, group=argument)
 
+    def _why_unstoppable(self, cluster: SeenCluster) -> str:
+        return next(filter(None, map(self._seen.unkillable.get, cluster.services)), "")
+
+    def _add_roll(self, cluster: SeenCluster) -> None:
+        if reason := self._why_unstoppable(cluster):
+            self._omit("a rolling restart", cluster, reason)
+            return
+        names = cluster.services
+        group = self._description.group_of(names)
+        if group and len(self._description.groups[group]) == len(names):
+            names = (group,)
+        nodes = json.dumps(names[0] if len(names) == 1 else names)
+        self._add(templates.ROLL_TEST, cluster, nodes=nodes)
+
     def _add_storm(self, cluster: SeenCluster) -> None:
         nodes = self._description.group_of(cluster.services) or cluster.services
-        self._add(templates.STORM_TEST, cluster, nodes=json.dumps(nodes))
+        also = "" if self._why_unstoppable(cluster) else ", also=[Restart]"
+        self._add(templates.STORM_TEST, cluster, nodes=json.dumps(nodes), also=also)
 
     def _add_mixed(self, cluster: SeenCluster, outage: Mapping[str, str] | None) -> None:
         subject = "overwrites and deletes"

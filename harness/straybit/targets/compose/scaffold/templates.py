@@ -26,6 +26,13 @@ def test_a_killed_node_comes_back{suffix}(cluster):
         {wait}
     trial.expect_recovered()
 """
+ROLL_TEST = """
+def test_a_rolling_restart_loses_nothing{suffix}(cluster):
+    with cluster.trial(RollingRestart({nodes})) as trial:  # image="NAME" makes it an upgrade
+        pass
+    trial.expect_recovered()
+    # To limit the time without a successful write, add trial.expect_outage(at_most_s=5)
+"""
 PARTITION_TEST = """
 def test_a_partition_heals{suffix}(cluster):
     node = {node}
@@ -71,7 +78,7 @@ def test_a_node_catches_up_from_a_full_copy{suffix}(cluster):
 STORM_TEST = """
 def test_a_storm_does_no_harm{suffix}(cluster):
     # This has time for a few faults. At night, add --straybit-storm=10m --straybit-seed=random
-    with cluster.trial(Storm(seconds=30, nodes={nodes})):
+    with cluster.trial(Storm(seconds=30, nodes={nodes}{also})):
         pass  # after each round of faults, the cluster must recover in time, with all its data
 """
 LINEARIZABLE = "trial.expect_linearizable()  # {store} promises this"
@@ -116,6 +123,7 @@ ORDER = (
     MD5_TEST,
     CRC_TEST,
     KILL_TEST,
+    ROLL_TEST,
     FAILOVER_TEST,
     PARTITION_TEST,
     MIXED_TEST,
@@ -128,4 +136,15 @@ ORDER = (
     WRITE_TEST,
 )
 """A cluster that fails one of the last three may stay damaged."""
-FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill", "Pause", "PowerLoss", "Storm")
+FAULTS = (
+    "BitFlip",
+    "BitRot",
+    "FaultyBalancer",
+    "Isolate",
+    "Kill",
+    "Pause",
+    "PowerLoss",
+    "Restart",
+    "RollingRestart",
+    "Storm",
+)

@@ -1,0 +1,108 @@
+"""The longest time without a successful write.
+
+That is the longest gap between two acknowledgements of a store, through whichever nodes.
+A shard that a fault has hit also counts by itself, because the others would hide its outage.
+While the workload pauses, nobody knows whether a write would succeed.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Iterator, Sequence
+from operator import attrgetter
+
+import msgspec
+
+from straybit.chaos.checkers.ledger import write_logs
+from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.history.operations import Operation
+from straybit.chaos.history.records import TrialHistory
+
+PAUSE_S = 1.5
+"""If a node has no write in progress for this long, the workload has paused."""
+
+
+class Outage(msgspec.Struct, frozen=True):
+    """A time in which writes through `nodes` were tried, and none succeeded.
+
+    `at_most_s` also counts the pauses of the workload next to it.
+    """
+
+    seconds: float
+    at_most_s: float
+    began: float
+    nodes: tuple[str, ...]
+
+
+def longest_outage_s(history: TrialHistory) -> float | None:
+    """Return its length; None without a workload, or if a pause may hide a longer one."""
+    outages = find_outages(history)
+    longest_s = max((outage.seconds for outage in outages), default=None)
+    if longest_s is None or any(outage.at_most_s > longest_s for outage in outages):
+        return None
+    return round(longest_s, 6)
+
+
+def find_outages(history: TrialHistory) -> list[Outage]:
+    """Return all times between two successful writes, however short."""
+    outages: list[Outage] = []
+    for store in write_logs(history):
+        writes = sorted(store.writes, key=attrgetter("began"))
+        for nodes in _groups_of_writers(history, store):
+            if own := [write for write in writes if write.node in nodes]:
+                outages += _find_gaps(history, own, nodes)
+    return outages
+
+
+def _groups_of_writers(history: TrialHistory, store: StoreLog) -> list[tuple[str, ...]]:
+    layout = store.layout
+    groups = [tuple(sorted({write.node for write in store.writes}))]
+    if layout.replicates_one_log:
+        hit = (node for period in history.periods if period.is_outage for node in period.services)
+        groups += [layout.holders[node] for node in hit if node in layout.holders]
+    return list(dict.fromkeys(groups))
+
+
+def _find_gaps(
+    history: TrialHistory, writes: Sequence[Operation], nodes: tuple[str, ...]
+) -> Iterator[Outage]:
+    last_attempt = max(history.start, writes[-1].began)
+    reverted = last_attempt if history.reverted is None else history.reverted
+    end = max(last_attempt, reverted)
+    pauses = [pause for node in nodes for pause in _find_pauses(history, writes, node)]
+    if end > last_attempt:
+        pauses.append((last_attempt, end))
+    pauses.sort()
+
+    successes = sorted(one.ended for one in writes if one.is_ok and one.ended > history.start)
+    marks = [history.start, *successes, math.inf]
+    for began, next_success in itertools.pairwise(marks):
+        ended = end if next_success == math.inf else next_success
+        inside = [(since, until) for since, until in pauses if since < ended and until > began]
+        # After a recovery, the workload rightly rests while its data is read.
+        is_vague = any(since < reverted for since, _ in inside)
+        for since, until in _without(began, ended, inside):
+            seconds = max(0.0, until - since)
+            yield Outage(seconds, ended - began if is_vague else seconds, since, nodes)
+        if ended >= end:  # a write that hangs may outlast all other attempts
+            return
+
+
+def _find_pauses(
+    history: TrialHistory, writes: Sequence[Operation], node: str
+) -> Iterator[tuple[float, float]]:
+    own = [write for write in writes if write.node == node]
+    busy_until = itertools.accumulate((write.ended for write in own), max)
+    for ended, following in zip(busy_until, own[1:], strict=False):
+        if following.began - max(ended, history.start) > PAUSE_S * history.traits.slow_motion:
+            yield ended, following.began
+
+
+def _without(
+    began: float, ended: float, pauses: Sequence[tuple[float, float]]
+) -> Iterator[tuple[float, float]]:
+    for since, until in pauses:
+        yield began, since
+        began = max(began, until)
+    yield began, ended

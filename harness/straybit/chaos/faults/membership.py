@@ -1,0 +1,201 @@
+"""Nodes that join a cluster, or leave it for good. The test's own commands tell the others."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Sequence
+from functools import partial
+
+import msgspec
+
+from straybit.chaos.durations import format_duration
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.maintenance import MemberChange
+from straybit.chaos.site import Site
+from straybit.chaos.workload.once.members import Newcomer
+from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.stores import members
+from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.workload_set import WorkloadSet
+from straybit_faults.flip import FlipIdError
+
+
+class Join(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
+    """A service that was not running, such as one of a profile, and that starts with empty volumes.
+
+    It starts with `trial.join`, or else at the end of the block, and stays until the test ends.
+    It gets the driver, the commands and the groups of the node `like`,
+    by default one with the same image. If that has all data, the new node must get all, too.
+    `port` is for the driver, if the new node listens on another one.
+    """
+
+    host: str
+    like: str | None = None
+    port: int | None = None
+
+    def bind(self, site: Site) -> Fault:
+        """Return its effect on a cluster. Raises FlipIdError if that cannot have it."""
+        return _Joined(self, site)
+
+
+class Retire(msgspec.Struct, frozen=True, tag=True):
+    """A node that stops for good. The others must still have every acknowledged write.
+
+    It stops with `trial.retire`, or else at the end of the block, and may exit by itself before.
+    The next test has it again.
+    """
+
+    host: str
+
+    def bind(self, site: Site) -> Fault:
+        """Return its effect on a cluster. Raises FlipIdError if that cannot have it."""
+        return _Retired(self, site)
+
+
+class _Change(Fault):
+    """A change of the stores that have the node `member`."""
+
+    changes_members = comes_last = needs_trial = needs_preparation = True
+
+    def __init__(self, value: Join | Retire, site: Site, change: MemberChange, member: str) -> None:
+        self.name = repr(value)
+        self.services = (value.host,)
+        self._node = value.host
+        self._site = site
+        self._change = change
+        self._member = member
+        self._workloads: list[WriteOnce] = []
+        self._receipts: list[str] = []
+        self._stores = [store for store in site.stores() if member in store.nodes]
+        if any(store.is_broker for store in self._stores):
+            raise UnsupportedError(f"{self.name}: straybit cannot change the nodes of a broker")
+
+    def prepare(self) -> None:
+        self._change.prepare()
+
+    @abstractmethod
+    def _concerns(self, store: Store) -> bool: ...
+
+    def aim(self, workloads: WorkloadSet) -> None:
+        for workload in workloads:
+            if not self._concerns(workload.store):
+                continue
+            if not isinstance(workload, WriteOnce):
+                raise UnsupportedError(
+                    f"{workload.noun} cannot follow {self.name}; give it a later trial of this test"
+                )
+            self._workloads.append(workload)
+
+    def _perform(self, stores: Sequence[Store]) -> None:
+        for store in stores:
+            self._change.on_restore(members.save(store))
+        self._change.on_restore(partial(setattr, self._site, "groups", self._site.groups))
+        self._change.perform()
+
+    def receipts(self) -> list[str]:
+        return self._receipts
+
+    def revert(self) -> None:
+        """The change lasts until the cluster is restored."""
+
+
+class _Joined(_Change):
+    def __init__(self, value: Join, site: Site) -> None:
+        arrival = site.maintenance.arrival(
+            value.host, repr(value), like=value.like, port=value.port
+        )
+        super().__init__(value, site, arrival, arrival.peer)
+        self.description = f"the start of the new node {value.host}"
+        self.own_probe = HealthProbe("new node", self._describe_lack)
+        # The peer may have retired by the time that this node starts.
+        self._roles = {
+            store: members.Role.of(store, arrival.peer)
+            for store in self._stores
+            if not store.stores_objects  # S3 is reached through its endpoints
+        }
+        self._groups = [name for name, nodes in site.groups.items() if arrival.peer in nodes]
+        self._newcomers: list[Newcomer] = []
+        self._started_at = 0.0
+        self._took_s: float | None = None
+
+    def _concerns(self, store: Store) -> bool:
+        return store in self._roles
+
+    def apply(self) -> None:
+        site, node = self._site, self._node
+        self._started_at = site.clock.now()
+        self._perform(list(self._roles))
+        site.groups = {**site.groups} | {name: [*site.groups[name], node] for name in self._groups}
+        for store, role in self._roles.items():
+            role.give_to(store, node)
+        for workload in self._workloads:
+            workload.admit(node)
+            if node in workload.layout.readers and workload.keys.shows_copies:
+                self._newcomers.append(Newcomer(workload.keys, node))
+        self._receipts.append(f"{node} has started")
+
+    def _describe_lack(self) -> list[str]:
+        if problem := self._site.probe_node(self._node):
+            return [problem]
+        lines = [line for newcomer in self._newcomers for line in newcomer.describe_lack()]
+        if not lines and self._took_s is None:
+            self._took_s = self._site.clock.now() - self._started_at
+        return lines
+
+    def describe_effect(self) -> str:
+        if self._took_s is None or not self._newcomers:
+            return ""
+        data = (
+            "all data" if all(one.is_replica for one in self._newcomers) else "a share of the data"
+        )
+        return f"{self._node} had {data} within {format_duration(self._took_s)} of its start"
+
+    def describe_halt(self) -> str:
+        return f"{self._node} did not join"
+
+    def quote_log(self) -> str:
+        return self._site.maintenance.quote_log(self._node)
+
+    def explain_doubt(self) -> str:
+        if self._newcomers:
+            return ""
+        return (
+            f"nothing shows whether {self._node} has got the data. It is described like "
+            f"{self._member}, which needs a driver, or a `read` that prints its own copy"
+        )
+
+
+class _Retired(_Change):
+    def __init__(self, value: Retire, site: Site) -> None:
+        node = value.host
+        if (nodes := site.single_nodes(node)) != [node]:
+            raise FlipIdError(f"Retire takes one node, such as {nodes[0]!r}; pass one for each")
+        super().__init__(value, site, site.maintenance.departure(node, repr(value)), node)
+        self.description = f"the retirement of {node}"
+        self._how_killed = ""
+
+    def _concerns(self, store: Store) -> bool:
+        return self._node in store.nodes
+
+    def apply(self) -> None:
+        site, node = self._site, self._node
+        stores = list({*self._stores, *(workload.store for workload in self._workloads)})
+        for store in stores:
+            if (node,) in (store.path.writers, store.path.readers):
+                raise UnsupportedError(
+                    f"without {node}, straybit could no longer write and read {store.name}. "
+                    "Describe another node, or let one join first"
+                )
+        self._perform(stores)
+        self._how_killed = site.maintenance.describe_stop(node)
+        site.groups = {name: members.without(nodes, node) for name, nodes in site.groups.items()}
+        for store in stores:
+            members.remove(store, node)
+        for workload in self._workloads:
+            workload.dismiss(node)
+        self._receipts.append(f"{node} has stopped for good")
+
+    def describe_effect(self) -> str:
+        return self._how_killed

@@ -1,0 +1,71 @@
+"""What a kind of target can do for an operator: other images, and nodes that come and go."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from straybit.chaos.errors import UnsupportedError
+
+
+class ImageChange(Protocol):
+    """Another image for some nodes, until the end of the test. Methods raise InvalidTrial."""
+
+    def prepare(self) -> None:
+        """Put the cluster on disks that may be harmed. Raises FlipIdError, too."""
+
+    def stage(self, node: str) -> bool:
+        """Get ready while the node still runs. Return whether the image is new to it."""
+
+    def start(self, node: str) -> None:
+        """Start a node that has stopped, on that image."""
+
+
+class MemberChange(Protocol):
+    """A node that comes or goes, until the end of the test. Methods raise InvalidTrial."""
+
+    def prepare(self) -> None:
+        """Put the cluster on disks that may be harmed. Raises FlipIdError, too."""
+
+    def perform(self) -> None:
+        """Start or stop the node, and change the target's description."""
+
+    def on_restore(self, undo: Callable[[], None]) -> None:
+        """Call `undo` when the cluster is put back as it was."""
+
+
+class Arrival(MemberChange, Protocol):
+    """A new node, which is described like the node `peer`."""
+
+    peer: str
+
+
+class Maintenance:
+    """Nodes that can only be restarted. A target overrides what it can do.
+
+    The methods with a `fault` change nothing. They raise FlipIdError if it must not happen.
+    """
+
+    def describe_stop(self, node: str) -> str:
+        """Return a line if a node that was just stopped had to be killed."""
+        return ""
+
+    def quote_log(self, node: str) -> str:
+        """Return the end of a node's log under a heading, or an empty string."""
+        return ""
+
+    def image_change(self, nodes: Sequence[str], image: str, fault: str) -> ImageChange:
+        """Return an upgrade of these nodes."""
+        raise _needs_containers(fault)
+
+    def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> Arrival:
+        """Return the start of a service that is not running."""
+        raise _needs_containers(fault)
+
+    def departure(self, node: str, fault: str) -> MemberChange:
+        """Return the last stop of a node."""
+        raise _needs_containers(fault)
+
+
+def _needs_containers(fault: str) -> UnsupportedError:
+    return UnsupportedError(f"{fault} needs the containers of a compose file")

@@ -1,0 +1,34 @@
+"""Hold up maintenance until the node that it has just started works, and has all data."""
+
+from __future__ import annotations
+
+from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.history.records import Halt
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.prober import OVERRUN_FACTOR, Prober
+from straybit.waiting import waiting_for
+
+
+def await_catch_up(observer: Observer, fault: Fault) -> bool:
+    """Wait after a fault that has just ended. If that is in vain, note why, and return False."""
+    history = observer.history
+    if fault.takes_turns and (absent := observer.cut_off()):
+        raise InvalidTrial(f"a roll waits for all nodes, but the test has taken {min(absent)} away")
+    began, since = history.faults[-1].began, history.faults[-1].ended
+    assert since is not None, "the fault has ended"
+
+    def find_exits() -> list[str]:
+        observer.fetch_exits()
+        return [f"{exit.service} has exited" for exit in history.exits if exit.t >= began]
+
+    def probe() -> tuple[str, ...]:
+        return Prober(observer).check_caught_up(since, only=fault.own_probe)
+
+    timeout_s = OVERRUN_FACTOR * history.budgets["recovered"]
+    with waiting_for(f"{fault.services[0]} to catch up", timeout_s):
+        problems = observer.deadline(timeout_s).await_no_problems(probe, give_up=find_exits)
+    if reasons := find_exits() or problems:
+        history.halt = Halt(f"{fault.describe_halt()}: {reasons[0]}", since)
+        observer.fetch_last_output()
+    return not reasons

@@ -1,0 +1,212 @@
+"""Start a service that was not running, on volumes of its own, until the cluster is restored."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from functools import partial
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.backends.threads import DeferredSignals
+from straybit.chaos.errors import InvalidTrial
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.links import Model
+from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.node_disks import explaining
+from straybit.targets.compose.disks.stops import kill_each
+from straybit.targets.compose.disks.volumes import volumes_in
+from straybit.targets.compose.maintenance import descriptions
+from straybit.targets.compose.maintenance.change import ClusterChange
+from straybit.targets.compose.maintenance.substitutes import create_substitute
+from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.system import START_POLL_S, ComposeSystem
+from straybit.waiting import waiting_for
+from straybit_faults.names import suggest_alternatives
+
+
+class NewNode(ClusterChange):
+    """See `Arrival`."""
+
+    def __init__(
+        self, system: ComposeSystem, service: str, fault: str, *, like: str | None, port: int | None
+    ) -> None:
+        host = system.backend
+        application = host.services.application
+        assert isinstance(application, Application), "a cluster comes from a compose file"
+        self._application = application
+        self._name = service
+        self._port = port
+        self._id = ""
+        with explaining(fault):
+            self._model = application.model_with_profiles()
+            _require_absent(host.services, service, self._model)
+            self._service = self._model["services"][service]
+            like = like or _choose_peer(host.services, self._service)
+            self.peer = host.node_of(host.containers_of(like)[-1])
+        super().__init__(system, [self.peer], fault)
+        with self._explaining():
+            self._require_attachment()
+            self._require_own_read()
+            self._emptied, self._shared = self._sort_mounts()
+        self._peers_ports = self._ports_of(self.peer)
+        self._peers_state = host.services.baseline_states.get(container_of(self.peer))
+
+    def _require_own_read(self) -> None:
+        if descriptions.names_itself(self._services.hints, service_of(self.peer)):
+            raise VolumeRefusedError(
+                f"the `read` of {self.peer} has that name in it, so it would not read the new "
+                "node. Let it ask localhost"
+            )
+
+    def _sort_mounts(self) -> tuple[list[str], list[str]]:
+        """Return the points that get new volumes, and those that it shares with other nodes."""
+        protected = volumes_in(*self._system.disks.nodes().values())
+        with_data = self._services.hints.copy_mounts.get(service_of(self.peer), ())
+        emptied, shared = [], []
+        for mount in self._writable_mounts():
+            point = mount["target"].rstrip("/")
+            volume = self._model.get("volumes", {}).get(mount.get("source"), {})
+            if volume.get("name") in protected:
+                shared.append(point)
+            elif mount["type"] == "volume" or point in with_data:
+                emptied.append(point)
+            else:
+                raise VolumeRefusedError(
+                    f"{self._name} could change your own files at {point}. "
+                    "Use a volume, or mount them with `:ro`"
+                )
+        return emptied, shared
+
+    def _writable_mounts(self) -> Iterator[Model]:
+        if self._service.get("volumes_from"):
+            raise VolumeRefusedError(f"{self._name} has `volumes_from`. Name its volumes instead")
+        for mount in self._service.get("volumes") or ():
+            if not mount.get("read_only") and mount["type"] != "tmpfs":
+                yield mount
+
+    # -- before the workload -----------------------------------------------------------------------
+
+    def prepare(self) -> None:
+        """See MemberChange. Compose may have to build or pull the image."""
+        super().prepare()
+        with self._explaining(), waiting_for(f"a container of {self._name}"), DeferredSignals():
+            existing = self._application.by_name().get(self._name)
+            self._id = self._copy(existing.id) if existing else self._create()
+
+    def _copy(self, id: str) -> str:
+        """A stopped container may have the user's data, so it stays as it is."""
+        mounts = self._engine.inspect(id, f"{self._name} cannot be inspected").mounts
+        points = {mount.destination.rstrip("/") for mount in mounts if mount.is_writable}
+        return create_substitute(
+            self._engine,
+            id,
+            service=self._service,
+            disks=self._system.disks.private,
+            emptied=points.difference(self._shared),
+        )
+
+    def _create(self) -> str:
+        name, disks = self._name, self._system.disks.private
+        store = self._services.known_store(container_of(self.peer))
+        offline = store.offline if store else {}
+        unset = offline.keys() - self._service.get("environment", {}).keys()
+        additions = {
+            "labels": disks.labels,
+            "volumes": [{"type": "volume", "target": point} for point in self._emptied],
+            "environment": {variable: offline[variable] for variable in unset},
+        }
+        options = ["--no-start", "--no-deps", "--no-recreate", f"--scale={name}=1"]
+        override = json.dumps({"services": {name: additions}})
+        disks.guardian.do(self._application.compose("up", *options, name, added=override))
+        return self._application.by_name()[name].id
+
+    # -- during it ---------------------------------------------------------------------------------
+
+    def perform(self) -> None:
+        """See MemberChange. The node listens on return, unless it has failed."""
+        name, services = self._name, self._services
+        with self._explaining(), DeferredSignals():
+            services.admit(name, self._id)
+            self.on_restore(partial(self._forget, services.hints, self._application.model))
+            self._system.disks.disposable.add(name)
+            self._describe()
+            services.start(name)
+        self._await_port()
+
+    def _describe(self) -> None:
+        name, services, model = self._name, self._services, self._application.model
+        self._application.model = {**model, "services": {**model["services"], name: self._service}}
+        services.hints = descriptions.with_service(
+            services.hints, name, like=service_of(self.peer), port=self._port
+        )
+        services.processes[name] = services.processes.get(container_of(self.peer), [])
+        if self._peers_state is not None:
+            services.baseline_states[name] = self._peers_state
+        for store in self._host.driven:
+            if name in (settings := services.hints.stores[store.name]).nodes:
+                self.on_restore(partial(store.use, store.containers, store.settings))
+                store.use([*store.containers, name], settings)
+
+    def _forget(self, hints: Hints, model: Model) -> None:
+        services = self._services
+        kill_each(services, [self._name])
+        services.forget(self._name)
+        services.baseline_states.pop(self._name, None)
+        services.hints, self._application.model = hints, model
+
+    def _await_port(self) -> None:
+        name, services = self._name, self._services
+        store = services.hints.driven.get(name)
+        port = store.port_of(name) if store and not store.host else None
+        starts = services.starts(name)
+
+        def is_over() -> bool:
+            ports = self._ports_of(name)
+            is_listening = port in ports if port else bool(ports) or not self._peers_ports
+            return is_listening or not services.running(name) or services.starts(name) > starts
+
+        with waiting_for(f"{name} to listen", services.start_timeout_s):
+            is_in_time = LIVE.wait_until(is_over, services.start_timeout_s, every_s=START_POLL_S)
+        ports = self._ports_of(name)
+        if not is_in_time and ports and ports.isdisjoint(self._peers_ports):
+            raise InvalidTrial(
+                f'{name} listens on other ports than {self.peer}. Write Join("{name}", '
+                f"port={min(ports)}), if that is the one for clients"
+            )
+
+    def _ports_of(self, node: str) -> set[int]:
+        sidecars = self._host.require_attachment().sidecars
+        with sidecars.lock:  # a new one answers only once it is attached
+            own = [sidecar for sidecar in sidecars if sidecar.node == node]
+            return {port for sidecar in own for port in sidecars.listening(sidecar)}
+
+
+def _require_absent(services: ComposeServices, service: str, model: Model) -> None:
+    absent = [name for name in model["services"] if not services.replicas_of(name)]
+    if service not in model["services"]:
+        suggestion = suggest_alternatives(service, absent, "these are not running:")
+        raise VolumeRefusedError(f"the compose file has no such service; {suggestion}")
+    if service not in absent or service in services.leaving:
+        raise VolumeRefusedError(
+            f"{service} has been running. Add a service with `profiles: [spare]`, "
+            "which compose does not start by itself"
+        )
+    if model["services"][service].get("network_mode", "bridge") != "bridge":
+        raise VolumeRefusedError(f"{service} has a `network_mode`. Give it a network of its own")
+
+
+def _choose_peer(services: ComposeServices, service: Model) -> str:
+    """Return a node with data that comes from the same image, if all those are alike."""
+    hints, models = services.hints, services.application.model["services"]
+    with_data = [name for name in services.names if name in {*hints.driven, *hints.read}]
+    source = "image" if "image" in service else "build"
+    alike = [name for name in with_data if models[name].get(source) == service.get(source)]
+    if len({tuple(descriptions.role_of(hints, name)) for name in alike}) != 1:
+        example = [*services.names, *with_data, *alike][-1]
+        raise VolumeRefusedError(
+            f'straybit cannot tell which node it is like. Add one, as in like="{example}"'
+        )
+    return alike[-1]

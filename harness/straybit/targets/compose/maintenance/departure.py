@@ -1,0 +1,52 @@
+"""Stop a node, and expect nothing more of it until the cluster is restored."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from straybit.backends.containers.containers import service_of
+from straybit.backends.threads import DeferredSignals
+from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.stops import kill_each
+from straybit.targets.compose.maintenance.change import ClusterChange
+from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.system import ComposeSystem
+
+
+class Departure(ClusterChange):
+    """See `MemberChange`."""
+
+    def __init__(self, system: ComposeSystem, node: str, fault: str) -> None:
+        super().__init__(system, [node], fault)
+        self._name = container_of(node)
+        hints = self._services.hints
+        with self._explaining():
+            for key, services in (("s3", hints.s3), ("traffic", hints.commands["traffic"])):
+                if service_of(node) in services:
+                    raise VolumeRefusedError(f"`{key}` needs {node}. Let it name another service")
+
+    def prepare(self) -> None:
+        """See MemberChange. From now on, the test's commands may make the node exit."""
+        super().prepare()
+        services = self._services
+        self.on_restore(partial(services.leaving.discard, self._name))
+        services.leaving.add(self._name)
+        if state := services.baseline_states.pop(self._name, None):
+            self.on_restore(partial(services.baseline_states.update, {self._name: state}))
+
+    def perform(self) -> None:
+        """See MemberChange."""
+        services = self._services
+        gone = services.with_guests([self._name])
+        with self._explaining(), DeferredSignals():
+            services.stop_together(gone, is_patient=True)
+            kill_each(services, gone)  # its restart policy must not bring it back
+            self.on_restore(partial(self._use, services.names))
+            self._use([name for name in services.names if name not in gone])
+            for store in self._host.driven:
+                if self._name in store.containers:
+                    self.on_restore(partial(store.use, store.containers, store.settings))
+                    store.use([one for one in store.containers if one not in gone], store.settings)
+
+    def _use(self, names: list[str]) -> None:
+        self._services.names = names

@@ -1,0 +1,43 @@
+"""The description of a cluster that has gained or lost a service. This module does no I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Any
+
+from msgspec.structs import replace
+
+from straybit.targets.compose.description.hints import Hints
+
+
+def with_service(hints: Hints, service: str, *, like: str, port: int | None) -> Hints:
+    """Describe a new service like another, apart from its `traffic`."""
+
+    def extended(services: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(dict.fromkeys([*services, service])) if like in services else services
+
+    changes: dict[str, Any] = {}
+    for key, values in (hints.commands | {"notices": hints.notices}).items():
+        if like in values and key != "traffic":
+            changes[key] = {service: values[like], **values}
+    stores = dict(hints.stores)
+    for name, store in hints.stores.items():
+        if like in store.nodes:
+            ports = {node: store.port_of(node) for node in store.nodes}
+            ports[service] = port or ports[like]
+            stores[name] = replace(store, nodes=extended(store.nodes), port=ports)
+    groups = {name: extended(services) for name, services in hints.groups.items()}
+    return replace(hints, stores=stores, groups=groups, **changes)
+
+
+def names_itself(hints: Hints, service: str) -> bool:
+    """Return whether a service has a `read` that would still ask it if another one ran that."""
+    command = hints.read.get(service, "")
+    return bool(re.search(rf"(?<![\w-]){re.escape(service)}(?![\w-])", command))
+
+
+def role_of(hints: Hints, service: str) -> Iterable[str]:
+    """Yield the stores and groups of a service. Nodes with the same ones are alike."""
+    yield from (f"stores.{name}" for name, store in hints.stores.items() if service in store.nodes)
+    yield from (name for name, services in hints.groups.items() if service in services)

@@ -1,0 +1,93 @@
+"""Planted defects of nodes that join or leave, each beside its correct twin."""
+
+import json
+
+import pytest
+
+from straybit import Join, Kill, Retire, TrialFailed
+from straybit.backends.containers.engine import ask_docker
+from straybit.chaos.cluster import restore_volumes
+from straybit.chaos.errors import UnsupportedError
+
+from .test_interruptions import NODE
+from .test_upgrades import containers_of
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
+
+FOLLOW = "tail --follow --sleep-interval=0.1 --lines={lines} /feed/ids >/data/ids"
+
+
+def replica(command):
+    volumes = ["spare:/data", "first:/feed:ro"]
+    return NODE | {"profiles": ["spare"], "command": ["sh", "-c", command], "volumes": volumes}
+
+
+@pytest.fixture
+def file(compose_file, project):
+    """The node `a` keeps ids in a file, and each spare one copies it in its own way."""
+    spares = {
+        "right": replica(FOLLOW.format(lines="+1")),
+        "empty": replica("touch /data/ids; echo waiting for a peer; sleep infinity"),
+        "only-new": replica(FOLLOW.format(lines="0")),
+        "bound": NODE | {"profiles": ["spare"], "volumes": [".:/data"]},
+    }
+    file = compose_file(
+        {"a": NODE | {"volumes": ["first:/data"]}, **spares},
+        groups={"nodes": ["a"]},
+        healthy={"nodes": "true"},
+        write={"nodes": "test ! -e /feed && echo $$ID >>/data/ids"},
+        read={"nodes": "cat /data/ids"},
+        may_restore=["nodes"],
+    )
+    file.write_text(
+        json.dumps(json.loads(file.read_text()) | {"volumes": {"first": {}, "spare": {}}})
+    )
+    yield file
+    ask_docker(["compose", f"--file={file}", "--profile=*", "down", "--volumes", "--timeout=0"])
+
+
+def test_a_new_node_must_get_all_data(file, start, project):
+    """Each restore removes it, with its volumes."""
+    cluster = start(file, budget_s=4)
+    before = containers_of(project)
+
+    assert "right had all data within" in cluster.trial(Join("right")).play().why
+    with cluster.trial(Kill("nodes")) as trial:
+        pass
+    assert trial.history.stores[0].replicas == ("a", "right")
+    assert len(trial.history.faults) == 2
+
+    with pytest.raises(TrialFailed, match=r"(?s)missing on empty.*waiting for a peer"):
+        cluster.trial(Join("empty", like="a")).play()
+    restore_volumes(cluster)
+    with pytest.raises(TrialFailed, match="missing on only-new"):
+        cluster.trial(Join("only-new")).play()
+    restore_volumes(cluster)
+    assert containers_of(project) == before
+    assert f"{project}_spare" not in ask_docker(["volume", "ls"])
+
+
+def test_a_stopped_container_and_its_volume_stay_as_they_are(file, start, project):
+    """A copy of it joins, on an empty volume."""
+    compose = ["compose", f"--file={file}"]
+    ask_docker([*compose, "up", "--detach"])
+    ask_docker([*compose, "create", "right"])
+    cluster = start(file, budget_s=10)
+    before = containers_of(project)
+    assert "right had all data within" in cluster.trial(Join("right")).play().why
+    restore_volumes(cluster)
+    assert containers_of(project) == before
+    assert not ask_docker([*compose, "run", "--rm", "-T", "right", "ls", "/data"]).strip()
+
+
+def test_mistakes_are_errors_that_say_what_to_change(file, start):
+    """None of them is a verdict on the store."""
+    cluster = start(file)
+    mistakes = {"a": "has been running", "rihgt": "did you mean 'right'", "bound": "with `:ro`"}
+    for service, message in mistakes.items():
+        with pytest.raises(UnsupportedError, match=message):
+            cluster.trial(Join(service))
+    with pytest.raises(UnsupportedError, match="Pass it to"), cluster.trial() as trial:
+        trial.join("right")
+    with pytest.raises(UnsupportedError, match="could no longer write and read"):
+        cluster.trial(Retire("a")).play()
