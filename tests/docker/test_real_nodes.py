@@ -109,8 +109,8 @@ def project(docker_engine, tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("selection", "summary"),
     [
-        pytest.param("md5 or crc or disks", " 3 passed, 7 deselected in ", id="quick"),
-        pytest.param("test_", " 9 passed, 1 xfailed in ", id="whole"),
+        pytest.param("md5 or crc or disks", " 3 passed, 9 deselected in ", id="quick"),
+        pytest.param("test_", " 11 passed, 1 xfailed in ", id="whole"),
     ],
 )
 def test_init_writes_a_suite_that_passes(project, straybit, monkeypatch, selection, summary):

@@ -74,7 +74,9 @@ def database(simulated, monkeypatch):
 
     monkeypatch.setattr(machines, "terminate", stop)
     kinds = dict.fromkeys(NODES, IDS | {Kind.LEADER})
-    with with_stores(simulated, Store("db", kinds, lambda node, _: NodeConnection(database, node))):
+    store = Store("db", kinds, lambda node, _: NodeConnection(database, node))
+    simulated._site.stores = lambda: [store]
+    with with_stores(simulated, store):
         yield database
 
 

@@ -63,7 +63,7 @@ class _Roll:
 
 
 class _Turn(CleanStop):
-    """The restart of one node. Until its time has come, it has the name of the whole roll."""
+    """The restart of one node, which is only chosen when its time has come."""
 
     takes_turns = needs_trial = True
 
@@ -82,7 +82,7 @@ class _Turn(CleanStop):
         roll = self._roll
         self._node = node = roll.take_next()
         self.services = (node,)
-        self.name, self.kind = repr(Restart(node)), Restart.__name__
+        self.kind = Restart.__name__
         self.description = f"the restart of {node}"
         if roll.upgrade is not None:
             self.description += f" on {roll.value.image}"

@@ -268,6 +268,7 @@ class Trial(Phases):
         within_s = self._in_slow_motion(within_s)
         outrun_logs(self._observer, within_s=within_s, max_megabytes=max_megabytes)
 
+
         self._check_promises()
 
     def join(self, service: str, *, wait: bool = True) -> None:
@@ -527,9 +528,7 @@ class Trial(Phases):
 
     def _check_promises(self) -> None:
         for promise in self._promises:
-            history.promise_gaps |= require_promise(promise, history)
-
-            require_promise(promise, self.history)
+            self.history.promise_gaps |= require_promise(promise, self.history)
         for limit_s in self._outage_limits:
             check_outage(self.history, limit_s)
 
