@@ -393,3 +393,15 @@ def test_a_fault_that_would_be_refused_is_not_drafted(facts, fault, reason):
     drafts = postgres_pair(**facts)
     assert fault not in drafts.tests
     assert reason in drafts.omissions
+
+
+def test_clean_restarts_are_drafted_unless_a_stop_would_destroy_something():
+    """They come as a roll, and in the storm."""
+    tests = with_keys().tests
+    assert 'RollingRestart("etcd")' in tests
+    assert "also=[Restart]" in tests
+    assert "Restart, RollingRestart" in tests
+
+    drafts = with_keys(unkillable={"b": "it has a tmpfs"})
+    assert "Restart" not in drafts.tests
+    assert "No test of a rolling restart for etcd: it has a tmpfs." in drafts.omissions
