@@ -252,8 +252,7 @@ class Trial(Phases):
         self._check_or_defer(self._resume(watch_s=watch_s))
         if self.recovery_limit_s is not None:
             self._check_recovered(self.recovery_limit_s)
-        for promise in self._promises:
-            self.history.promise_gaps |= require_promise(promise, self.history)
+        self._check_promises()
 
     def outrun_log(
         self, *, within_s: float | str = OUTRUN_TIMEOUT_S, max_megabytes: float = OUTRUN_MEGABYTES
@@ -267,9 +266,6 @@ class Trial(Phases):
         self._driver.finish_plan()
         within_s = self._in_slow_motion(within_s)
         outrun_logs(self._observer, within_s=within_s, max_megabytes=max_megabytes)
-
-
-        self._check_promises()
 
     def join(self, service: str, *, wait: bool = True) -> None:
         """Start the service of this trial's `Join` now, and wait until it has all data.
