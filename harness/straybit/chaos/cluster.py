@@ -40,6 +40,7 @@ from straybit.chaos.workload.s3_clients import (
 )
 from straybit.chaos.workload.stores.client import Client
 from straybit.chaos.workload.tap import ClientTap
+from straybit.waiting import waiting_for
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 
@@ -449,7 +450,8 @@ def restore_volumes(cluster: Cluster) -> None:
         cluster._trials.requests = ClientTap(cluster._site.clock.now)
         cluster._trials.late_harm.forget()
         cluster._site.retire_topics()
-    disks.restore()
+    with waiting_for("the volumes to be restored"):
+        disks.restore()
 
 
 @contextmanager

@@ -42,6 +42,8 @@ class TrialFailed(_TrialError, AssertionError):
 
     appendix = ""
     """An end of the message that must stay last, such as a test to copy."""
+    outcome_line: str | None = None
+    """A line of the message that only names the outcome, which a plainer one may replace."""
 
     def add_advice(self, advice: str) -> None:
         """Add a paragraph to the message."""

@@ -34,7 +34,7 @@ SETTINGS = "pytest.ini"
 DESCRIPTION = "straybit.yaml"
 _SETTINGS_TEXT = """\
 [pytest]
-# -v also prints what detected each fault, and how soon; -ra says why a test was skipped.
+# -v names each test, and quotes what detected its fault; -ra says why a test was skipped.
 addopts = -v -ra
 straybit_target = {target}
 # Derive these from your clients' timeouts.

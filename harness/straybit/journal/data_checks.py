@@ -59,6 +59,8 @@ class PromiseCheck(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     verdict: PromiseVerdict
     reason: str
+    applies: bool = True
+    """False if the store cannot make this promise. Reports then leave it out."""
 
     def __str__(self) -> str:
         separator = ": " if self.verdict is PromiseVerdict.UNCHECKED else " "

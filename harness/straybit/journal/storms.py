@@ -66,6 +66,7 @@ class StormRound(msgspec.Struct, frozen=True, kw_only=True):
     effects: tuple[str, ...] = ()
     """What its faults have done to disks."""
     log: tuple[ServiceLine, ...] = ()
+    longest_outage_s: float | None = None
 
 
 class StormRecord(msgspec.Struct, kw_only=True):

@@ -19,7 +19,7 @@ import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
 from straybit.pytest_plugin import attempts, reports, summary
-from straybit.pytest_plugin.announcements import show_announcements
+from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
     CLUSTER_TEST,
@@ -152,7 +152,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(reports, "straybit-reports")
     config.pluginmanager.register(attempts, "straybit-attempts")
-    show_announcements(config)
+    config.pluginmanager.register(Progress(config), "straybit-progress")
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
     config.stash[SEED] = _choose_seed(str(seed))

@@ -20,8 +20,8 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.trials import Trials
 from straybit.outcome import Outcome
 from straybit.pytest_plugin.cluster_logs import LogReader
+from straybit.pytest_plugin.progress import PROGRESS
 from straybit.pytest_plugin.reports import RUN_ID, SPOOL_NAME, ClusterTest, describe_item
-from straybit.pytest_plugin.storm_progress import progress_for
 from straybit.pytest_plugin.storm_recorder import StormRecorder
 from straybit.report.storm.spool import StormSpool
 from straybit.report.suite.logs import MAX_LINES_IF_FAILED, MAX_LINES_IF_PASSED, choose_lines
@@ -44,7 +44,7 @@ def watch_test(item: pytest.Item, test: ClusterTest, cluster: Cluster) -> Iterat
         trials=test.trials,
         home=test.folder,
         spool=_spool_of(item),
-        progress=progress_for(item.config, item.name),
+        report_step=partial(item.config.stash[PROGRESS].report_step, item.name),
         describe_test=partial(describe_item, item),
         counted=counted,
     )

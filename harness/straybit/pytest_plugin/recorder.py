@@ -31,7 +31,8 @@ from straybit.pytest_plugin.reports import (
 )
 from straybit.pytest_plugin.termination import TerminationHandler
 from straybit.quoting.gate import quote_command
-from straybit.report.pytest_run import delete_old_logs, describe_test
+from straybit.report.console.summary import LOG_WIDTH, RunSummary
+from straybit.report.pytest_run import delete_old_logs
 from straybit.report.storm.spool import StormSpool, delete_spools
 from straybit.report.suite.items import message_of
 from straybit.report.suite.story import ReportedTest
@@ -57,7 +58,7 @@ class SuiteRecorder:
         """The reports of the attempts that pytest-rerunfailures will repeat, by test."""
         self._has_failure = False
         self._commands: list[str] = []
-        self._measurements: list[str] = []
+        self._summary = RunSummary(config.getoption("verbose", 0))
         self._unread = 0
         self._kept_logs: list[str] = []
         self._untested: dict[str, str] = {}
@@ -114,7 +115,7 @@ class SuiteRecorder:
             test = ReportedTest(test=last.nodeid, repeat=repeat_command(self._config, last.nodeid))
         else:
             test = ReportedTest(test=last.nodeid)
-        self._journal.add_test(
+        status = self._journal.add_test(
             test,
             results,
             took_s=sum(map(_duration_of, reports)),
@@ -130,8 +131,8 @@ class SuiteRecorder:
 
         self._has_failure |= has_failed
         self._commands += [getattr(report, REPEAT, "") for report in reports if report.failed]
-        verbose = self._config.getoption("verbose", 0) > 0
-        self._measurements += describe_test(test, verbose=verbose, problem=_first_problem(results))
+        failures = [one.longreprtext for one in reports if one.failed and hasattr(one, REPEAT)]
+        self._summary.add(test, status, failure="\n".join(failures))
         self._unread += sum(name == UNREAD for name, _ in getattr(last, "user_properties", ()))
 
     def _spool_of(self, reports: Sequence[_Report]) -> StormSpool | None:
@@ -211,14 +212,16 @@ class SuiteRecorder:
             replace_file(path, text.encode(errors="surrogateescape"))
 
     def print_summary(self, terminal: pytest.TerminalReporter) -> None:
-        """Print each recovery beside its budget, with `-v` each trial, and the report's path."""
+        """Print a sentence for each test, the table, and the report's path."""
         if self._unread:
             terminal.write_line(
                 f"straybit: flips that were acknowledged but may not have been read: {self._unread}"
             )
-        if self._measurements:
+        width = self._config.get_terminal_writer().fullwidth if terminal.isatty else LOG_WIDTH
+        lines = list(self._summary.render(width=width, has_colours=terminal.hasmarkup))
+        if lines:
             terminal.section("straybit")
-        for line in self._measurements:
+        for line in lines:
             terminal.write_line(line)
         for reason in dict.fromkeys(self._untested.values()):
             services = [name for name, own in self._untested.items() if own == reason]
@@ -232,15 +235,6 @@ class SuiteRecorder:
         """Stop handling SIGTERM. If that signal has arrived, it ends the process now."""
         if self._termination is not None:
             self._termination.close()
-
-
-def _first_problem(results: Sequence[PytestResult]) -> str:
-    """Return the first line of a test's failure or error, or an empty string."""
-    for result in results:
-        if result.status in (FAILED, ERROR):
-            first_line = result.message.partition("\n")[0]
-            return f"{result.status}: {first_line}"
-    return ""
 
 
 def _duration_of(report: _Report) -> float:

@@ -138,7 +138,8 @@ def _reconsider(error: BaseException, trials: Trials) -> None:
         return
     failure = trials.first_unaccepted(error)
     if failure is None:
-        pytest.xfail(f"an accepted risk: {gate.quote(error.reason)}")
+        reason = next(line for line in str(error).splitlines() if line != error.outcome_line)
+        pytest.xfail(f"an accepted risk: {gate.quote(reason)}")
     elif failure is not error:
         raise failure from None
 
@@ -279,7 +280,7 @@ def describe_item(item: pytest.Item) -> ReportedTest:
 def _with_evidence(summary: ReportedTest, test: ClusterTest) -> ReportedTest:
     from msgspec.structs import replace  # noqa: PLC0415 - as above
 
-    from straybit.report.suite.story import records_of  # noqa: PLC0415 - as above
+    from straybit.report.suite.story import list_accounts, records_of  # noqa: PLC0415 - as above
 
     if test.storm_recorder is None:  # it never got a cluster
         return summary
@@ -288,6 +289,7 @@ def _with_evidence(summary: ReportedTest, test: ClusterTest) -> ReportedTest:
         summary,
         trials=tuple(records_of(trials.made).values()),
         alarms=tuple(alarm for trial in trials.made for alarm in trial.alarms),
+        accounts=list_accounts(trials),
         recoveries=trials.recoveries,
         histories=(*trials.histories, *test.storm_recorder.unspooled),
         spans=test.spans,

@@ -24,6 +24,7 @@ from straybit.journal.service_lines import ServiceLine
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
 from straybit.outcome import Outcome
 from straybit.pytest_plugin.cluster_logs import LogReader
+from straybit.report.console.status import describe_last_round, describe_start
 from straybit.report.storm.spans import spans_of
 from straybit.report.storm.spool import StormSpool
 from straybit.report.suite.logs import MAX_LINES_IF_FAILED, MAX_LINES_IF_PASSED, choose_lines
@@ -40,7 +41,7 @@ class StormRecorder(StormWatcher):
     trials: Trials
     home: Path | None
     spool: StormSpool
-    progress: StormWatcher
+    report_step: Callable[[str], None]
     describe_test: Callable[[], ReportedTest]
     counted: set[int]
 
@@ -56,32 +57,33 @@ class StormRecorder(StormWatcher):
         storms = (*self.trials.storms[:-1], replace(storm, was_interrupted=True))
         self.spool.create()
         self.spool.save_test(replace(self.describe_test(), storms=storms))
-        self.progress.storm_began(storm)
+        self.report_step(describe_start(storm))
 
     def round_began(self, storm: StormRecord, plan: str) -> None:
         """Remember the round's trial, and where its log lines begin."""
         self._logs = LogReader(self.trials.system.backend, self.home)
         self._running = self.trials.made[-1]
         self._rounds.add(self._running)
-        self.progress.round_began(storm, plan)
 
     def round_ended(self, storm: StormRecord, trial: Trial) -> None:
         """Complete the record of the round, and spool it."""
         with DeferredSignals():
             data = self._record_data(storm, trial.history) if trial.record else None
             effects = tuple(trial.history.effects)
-            storm.rounds[-1] = replace(storm.rounds[-1], data=data, effects=effects)
+            outage_s = trial.record.longest_outage_s if trial.record else None
+            storm.rounds[-1] = replace(
+                storm.rounds[-1], data=data, effects=effects, longest_outage_s=outage_s
+            )
             self._spool_history()
         # An engine can be slow to return logs, so a signal need not wait for them.
         storm.rounds[-1] = replace(storm.rounds[-1], log=self._read_log(storm, storm.rounds[-1]))
         with DeferredSignals():
             self.spool.add_round(storm.rounds[-1])
-        self.progress.round_ended(storm, trial)
+        self.report_step(describe_last_round(storm))
 
     def storm_ended(self, storm: StormRecord) -> None:
         """Spool the final record, and the history of a round that was cut short."""
         with DeferredSignals():
-            self.progress.storm_ended(storm)
             self._spool_history()
             self.save()
 

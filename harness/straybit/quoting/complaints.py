@@ -13,6 +13,7 @@ from collections.abc import Iterable
 import msgspec
 
 from straybit.quoting import gate
+from straybit.quoting.excerpts import whole_words
 from straybit.quoting.levels import reports_problem
 from straybit.quoting.secrets import Secrets
 from straybit.quoting.tracebacks import exception_in
@@ -183,7 +184,7 @@ class Complaint(msgspec.Struct, frozen=True):
         match = self.detector.words.search(words)
         start = match.start() - MAX_BRIEF_LENGTH // 3 if match else 0
         start = max(0, min(start, len(words) - MAX_BRIEF_LENGTH))
-        return words[start : start + MAX_BRIEF_LENGTH]
+        return whole_words(words, start, start + MAX_BRIEF_LENGTH)
 
 
 class KnownComplaints:

@@ -6,6 +6,8 @@ from collections.abc import Callable, Hashable
 from contextlib import AbstractContextManager, ExitStack
 from typing import Any, Protocol, TypeVar
 
+from straybit.waiting import waiting_for
+
 
 class Reusable(Protocol):
     """A running system that can be reused while it is clean.
@@ -41,17 +43,19 @@ class Pool:
         self._possibly_damaged.discard(key)
         if key in self._running:
             running: R = self._running[key][0]
-            if is_trusted and running.prove_clean():
-                return running
-            if hasattr(running, "renew") and running.renew():
-                return running
+            with waiting_for("a clean cluster after the last test"):
+                if is_trusted and running.prove_clean():
+                    return running
+                if hasattr(running, "renew") and running.renew():
+                    return running
             self._stop(key)
 
         while len(self._running) >= self._size:
             oldest_key = next(iter(self._running))
             self._stop(oldest_key)
         with ExitStack() as stack:
-            system = stack.enter_context(start())
+            with waiting_for("the cluster to start"):
+                system = stack.enter_context(start())
             self._running[key] = system, stack.pop_all()
         return system
 
@@ -70,4 +74,5 @@ class Pool:
 
     def _stop(self, key: Hashable) -> None:
         _, stack = self._running.pop(key)
-        stack.close()
+        with waiting_for("the cluster to be cleaned up"):
+            stack.close()

@@ -30,6 +30,8 @@ from straybit.inputs.advice import file_option
 
 OLDEST_COMPOSE = "2.24"
 """The first version that has inline `configs`, and leaves `networks` unchanged in a merge."""
+MAX_IDLE_CONNECTIONS = 64
+"""For each URL. urllib3 logs a warning whenever more requests than that have run at once."""
 API_TIMEOUT_S = 20
 """Timeout for one API request.
 
@@ -184,7 +186,11 @@ def find_engine() -> Engine:
         _check_socket(address.host)
         tls = _EngineTls(address.tls, address.host) if address.tls else False
         client = docker.APIClient(
-            base_url=address.host, tls=tls, version="auto", timeout=API_TIMEOUT_S
+            base_url=address.host,
+            tls=tls,
+            version="auto",
+            timeout=API_TIMEOUT_S,
+            max_pool_size=MAX_IDLE_CONNECTIONS,
         )
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:

@@ -131,7 +131,11 @@ class _Powerless(DiskOutage):
 
 def _describe(node: str, result: CutResult, max_files: int) -> str:
     if not result.losses:
-        return f"{node} had synced everything" if result.was_written else f"{node} wrote nothing"
+        return (
+            f"{node} had synced everything"
+            if result.was_written
+            else f"{node} wrote nothing to its disk"
+        )
     losses = sorted(result.losses, key=lambda loss: -loss.lost_bytes)
     parts = list(map(_describe_loss, losses[:max_files]))
     if others := losses[max_files:]:

@@ -45,6 +45,11 @@ def risks_behind(failure: TrialFailed) -> list[Risk]:
     return find_risks(TrialFindings(evidence.history), evidence.limit_s)
 
 
+def history_behind(failure: TrialFailed) -> TrialHistory:
+    """Return the history of a failure that has `risks_behind` it."""
+    return _EVIDENCE[failure].history
+
+
 def parse_risks(names: Iterable[str]) -> Iterator[Risk]:
     """Yield the risks of these names. Raises UnknownCheckError."""
     known = list(map(str, Risk))
@@ -69,7 +74,7 @@ def advise(failure: TrialFailed, system: System, accepted: Collection[Risk]) -> 
     if accepted:
         yield f"This is worse than what the test accepts: {', '.join(new)}."
     if isinstance(system, InstrumentedSystem):
-        yield from system.explain_risks(_EVIDENCE[failure].history, new)
+        yield from system.explain_risks(history_behind(failure), new)
     names = ", ".join(json.dumps(risk) for risk in Risk if risk in new or risk in accepted)
     yield "To accept this, and still fail on any other harm, begin the test with:"
     yield f"    cluster.accept_risk({names})"

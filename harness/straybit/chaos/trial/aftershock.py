@@ -8,6 +8,7 @@ from straybit.chaos.steady import EVERY_S, await_no_problems
 from straybit.chaos.trial.audit import audit_data, read_back_objects
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import Prober
+from straybit.waiting import waiting_for
 
 
 def run_aftershock(observer: Observer) -> None:
@@ -39,7 +40,8 @@ def run_aftershock(observer: Observer) -> None:
     if history.last_state(TrialStage.AFTERSHOCK).silent and not had_hung:
         clock.wait_until(is_state_known, timeout_s, every_s=EVERY_S)
     if history.traits.time_scale:  # otherwise, nothing can change after the last step
-        await_no_problems(Prober(observer).check_health, clock, timeout_s, give_up=has_crashed)
+        with waiting_for("the cluster to recover from the aftershock", timeout_s):
+            await_no_problems(Prober(observer).check_health, clock, timeout_s, give_up=has_crashed)
         if not is_sticky:
             history.audited_aftershock = True
             probing = observer.deadline(timeout_s)

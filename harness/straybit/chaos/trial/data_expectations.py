@@ -15,6 +15,7 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.acceptance import blame_harm
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import OVERDUE_S
+from straybit.waiting import waiting_for
 
 
 def require_workload(history: TrialHistory, method: str) -> None:
@@ -44,10 +45,11 @@ def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[
             "the workload pauses while a toxic chooses messages, so expect_available cannot tell"
         )
     observer.fetch_conditions()
-    while not all(map(is_decided, _stores_with_spared_nodes(history))):
-        meanwhile()
-        observer.fetch_load()
-        observer.fetch_log()
+    with waiting_for("another node to take writes", within_s):
+        while not all(map(is_decided, _stores_with_spared_nodes(history))):
+            meanwhile()
+            observer.fetch_load()
+            observer.fetch_log()
 
 
 def check_available(history: TrialHistory, within_s: float, *, until: float) -> None:

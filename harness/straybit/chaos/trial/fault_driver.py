@@ -21,6 +21,7 @@ from straybit.chaos.trial.prober import Prober
 from straybit.chaos.trial.rot_watch import RotWatch
 from straybit.chaos.trial.steps import TrialSteps
 from straybit.chaos.trial.subject import LOOK_INTERVAL_S
+from straybit.waiting import waiting_for
 
 READS_POLL_S = 0.5
 
@@ -49,7 +50,8 @@ class FaultDriver:
     def _apply(self, faults: Sequence[Fault]) -> None:
         self._rot_watch.begin([fault for fault in faults if fault.damage])
         for group in group_by_instant(fault for fault in faults if not fault.damage):
-            self._observer.apply(*group)
+            with waiting_for(f"{group[0].description or 'the fault'} to be applied"):
+                self._observer.apply(*group)
 
     def _end_early(self, faults: Sequence[Fault]) -> None:
         """End faults inside the block, after a last chance for their receipts and symptoms."""
@@ -64,7 +66,9 @@ class FaultDriver:
     def _await_evidence(self, faults: Iterable[Fault]) -> None:
         for fault in filter(self._log.active.__contains__, faults):
             is_alone = len(self._log.disruptions_since(self.history.start)) == 1
-            fault.await_evidence(Prober(self._observer).symptom_timeout_s, is_alone=is_alone)
+            timeout_s = Prober(self._observer).symptom_timeout_s
+            with waiting_for("the fault to take effect", timeout_s):
+                fault.await_evidence(timeout_s, is_alone=is_alone)
 
     def _follow_plan(self) -> None:
         for change in self._schedule.due(self._clock.now):
@@ -78,6 +82,7 @@ class FaultDriver:
             else:
                 self._apply(change.faults)
 
+    @waiting_for("the planned faults to end")
     def finish_plan(self, *, may_end: Callable[[], bool] = lambda: False) -> None:
         """Observe the system until every timed step has happened. A step ends once it `may_end`."""
         changes = self._schedule.changes
@@ -177,15 +182,17 @@ class FaultDriver:
             return not any(data.needs_longer_fault() for data in check_workloads(self.history))
 
         timeout_s = Prober(self._observer).symptom_timeout_s
-        self._clock.wait_until(is_enough, timeout_s, every_s=READS_POLL_S)
+        with waiting_for("enough reads during the fault", timeout_s):
+            self._clock.wait_until(is_enough, timeout_s, every_s=READS_POLL_S)
 
     def hold(self, seconds: float) -> None:
         """Wait for the flips to be delivered, then keep the faults and observe for this long."""
         if not self._messages.wait_delivered(self._system.sent_within_s):
             return
         deadline = self._clock.now() + seconds
-        while self._clock.now() < deadline:
-            self.observe_fault()
+        with waiting_for("the end of the fault", seconds):
+            while self._clock.now() < deadline:
+                self.observe_fault()
 
     def observe_fault(self, until: Callable[[], bool] = lambda: False) -> None:
         """Let a moment of the faults pass."""

@@ -10,6 +10,7 @@ from straybit.chaos.history.records import (
     FaultPeriod,
 )
 from straybit.chaos.trial.observer import Observer
+from straybit.waiting import waiting_for
 
 POLL_INTERVAL_S = 0.02
 
@@ -72,7 +73,8 @@ class MessageWatch:
             is_acknowledged = all(one.delivered is not None for one in self._history.receipts)
             return is_acknowledged or self._ask_receivers().delivery.is_complete
 
-        return self.watch_until(drive_and_check, within_s)
+        with waiting_for("a message that the fault can hit", within_s):
+            return self.watch_until(drive_and_check, within_s)
 
     def _has_unsent_traffic(self) -> bool:
         return bool(self._history.links) and self._system.has_unsent_traffic()
@@ -84,7 +86,10 @@ class MessageWatch:
 
     def wait_felt(self, within_s: float) -> bool:
         """Return whether every receiver is known to have read its flipped message in time."""
-        return self.watch_until(lambda: not self._ask_receivers().delivery.unconfirmed, within_s)
+        with waiting_for("the changed message to be read", within_s):
+            return self.watch_until(
+                lambda: not self._ask_receivers().delivery.unconfirmed, within_s
+            )
 
     def watch_until(self, condition: Callable[[], bool], within_s: float) -> bool:
         """Wait, and compare the state meanwhile: the next message may overwrite the damage."""

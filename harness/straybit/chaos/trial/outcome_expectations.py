@@ -15,6 +15,7 @@ from straybit.chaos.checkers.validity import (
     excuse_outcome,
 )
 from straybit.chaos.errors import (
+    TrialFailed,
     UnknownCheckError,
 )
 from straybit.chaos.instruments import InstrumentedSystem
@@ -72,7 +73,12 @@ def check_outcome(
         record, findings, flips=flips, expected=expected, suspects=suspects, gets_advice=gets_advice
     )
     excuse = excuse_outcome(findings, record.outcome, expected) if is_harmless else ""
-    fail(findings.history, message, unless=excuse)
+    try:
+        fail(findings.history, message, unless=excuse)
+    except TrialFailed as failure:
+        if not expected:  # a test that names outcomes needs the name of this one
+            failure.outcome_line = failure.reason
+        raise
 
 
 def _require_known_outcome(

@@ -39,6 +39,7 @@ from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
 from straybit.journal import records
 from straybit.target import System
+from straybit.waiting import waiting_for
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
@@ -232,6 +233,7 @@ class Phases:
                 self.revert()
             raise
 
+    @waiting_for("the fault to be prepared")
     def _prepare_faults(self) -> None:
         """That may restart nodes, so the workload of a storm has to wait."""
         for fault in self._steps.faults:
@@ -257,8 +259,10 @@ class Phases:
         if self._workloads is not None:
             reservation = self._workloads.reserved(self._options.workload)
             begin_workload = self._cleanup.enter_context(reservation)
-        problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
-        workload_start = WorkloadStart(why_none=problems[0]) if problems else begin_workload()
+        with waiting_for("a steady cluster before the fault", timeout_s):
+            problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
+        with waiting_for("the first writes to be stored"):
+            workload_start = WorkloadStart(why_none=problems[0]) if problems else begin_workload()
 
         list(system.notices())  # discard what was noticed before the trial
         checkpoint = Checkpoint.take(system.backend, system.golden())
@@ -318,7 +322,8 @@ class Phases:
 
     def wait_detected(self, within_s: float, by: str | None = None) -> bool:
         """Return whether the check `by` (default: any) noticed every flipped message in time."""
-        return self._messages.watch_until(lambda: None not in self.noticed_after(by), within_s)
+        with waiting_for("a check to detect the damage", within_s):
+            return self._messages.watch_until(lambda: None not in self.noticed_after(by), within_s)
 
     def noticed_after(self, by: str | None = None) -> tuple[float | None, ...]:
         """Return, for each sent flip, the seconds until the check `by` (default: any) noticed it.
@@ -347,7 +352,8 @@ class Phases:
                 self._driver.await_effect()
         finally:
             self.history.reverted = self._clock.now()
-            self._log.revert_each(self._steps.faults)
+            with waiting_for("the fault to be removed"):
+                self._log.revert_each(self._steps.faults)
             self._removal = RecoveryStart(began=self.history.reverted, ended=self._clock.now())
 
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
@@ -394,9 +400,10 @@ class Phases:
             self.history.ended = None
             observer.stage = TrialStage.RECOVERY
             deadline = self._clock.now() + watch_s
-            while self._clock.now() < deadline:
-                list(self._driver.pass_time())
-                Prober(observer).check_recovered()
+            with waiting_for("any late harm", watch_s):
+                while self._clock.now() < deadline:
+                    list(self._driver.pass_time())
+                    Prober(observer).check_recovered()
             self._await_recovery(within_s)
             return self.finish()
 

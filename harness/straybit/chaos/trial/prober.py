@@ -21,6 +21,7 @@ from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.full_copies import await_receipts
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.workload_probes import find_lag, symptom_probes, write_probes
+from straybit.waiting import waiting_for
 
 PROBLEM_TIMEOUT_S = 10.0
 """How long to wait for a fault to cause a visible problem, unless the budget is longer.
@@ -66,9 +67,10 @@ class Prober:
 
     def await_symptom(self) -> str:
         """Wait until a fault shows, and return its first symptom; "" if there is none in time."""
-        is_broken = self._clock.wait_until(
-            lambda: bool(self.look_for_symptom()), self.symptom_timeout_s, every_s=self._every_s
-        )
+        with waiting_for("the fault to show", self.symptom_timeout_s):
+            is_broken = self._clock.wait_until(
+                lambda: bool(self.look_for_symptom()), self.symptom_timeout_s, every_s=self._every_s
+            )
         return self._history.probes[-1].problems[0] if is_broken else ""
 
     def await_each_symptom(self) -> None:
@@ -79,7 +81,8 @@ class Prober:
             outages = active_unnoticed(self._history, self._history.faults)
             return all(has_shared_symptom(self._history, outage) for outage in outages)
 
-        self._clock.wait_until(have_all_shown, self.symptom_timeout_s, every_s=self._every_s)
+        with waiting_for("the fault to show", self.symptom_timeout_s):
+            self._clock.wait_until(have_all_shown, self.symptom_timeout_s, every_s=self._every_s)
 
     # -- between two faults ------------------------------------------------------------------------
 
@@ -91,7 +94,8 @@ class Prober:
             return not self._run_round(probes, stage=TrialStage.INTERLUDE)
 
         timeout_s = OVERRUN_FACTOR * self._history.budgets["recovered"]
-        self._clock.wait_until(is_back, timeout_s, every_s=self._every_s)
+        with waiting_for("the node to return", timeout_s):
+            self._clock.wait_until(is_back, timeout_s, every_s=self._every_s)
 
     def check_caught_up(self, since: float, *, only: HealthProbe | None) -> tuple[str, ...]:
         """Run all probes, and look for the writes from before `since`; or run `only` one probe."""
@@ -144,19 +148,22 @@ class Prober:
             budget_s = timeout_s = within_s
             since = start.began
         probing = self._observer.deadline(timeout_s * self._subject.traits.time_scale, since=since)
-        self._await_steady(probing, due=start.began + budget_s)
-        audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
-        if self._history.full_copies:
-            await_receipts(self._observer)
-        if has_unread_copy(self._history):
+        with waiting_for("the cluster to recover", timeout_s):
+            self._await_steady(probing, due=start.began + budget_s)
+        with waiting_for("every node to show all data", budget_s):
             audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
+            if self._history.full_copies:
+                await_receipts(self._observer)
+            if has_unread_copy(self._history):
+                audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
 
     def read_back(self, within_s: float | None = None) -> None:
         """Read what the traffic and the test have written; see `await_recovery` for the time."""
         start = self._history.recovery
         assert start is not None, "the faults have been removed"
         budget_s = self._history.budgets[start.budget] if within_s is None else within_s
-        read_back_objects(self._observer, since=start.began, budget_s=budget_s)
+        with waiting_for("all objects to be read back", budget_s):
+            read_back_objects(self._observer, since=start.began, budget_s=budget_s)
 
     def _await_steady(self, deadline: Deadline, *, due: float) -> None:
         time_scale = self._subject.traits.time_scale

@@ -12,6 +12,7 @@ from straybit.chaos.history.rot import ReadResult, RotRound
 from straybit.chaos.trial.audit import await_owed
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.workload.protocol import Owed
+from straybit.waiting import waiting_for
 
 ROUND_INTERVAL_S = 0.2
 LAST_READ_TIMEOUT_S = 2.0
@@ -48,7 +49,8 @@ class RotWatch:
             workloads.stop()
         for fault in faults:
             assert fault.damage is not None
-            self._observer.apply(fault)
+            with waiting_for(f"a file of {fault.damage.node} to be damaged"):
+                self._observer.apply(fault)
             self._history.rot.append(fault.damage.history)
             if fault.damage.node in self._history.compared:
                 self._history.application_replicas = None  # each state is that of one node
@@ -123,7 +125,10 @@ class RotWatch:
 
         if is_pending():
             every_s = ROUND_INTERVAL_S * history.traits.slow_motion
-            await_owed(self._observer, read, [self._observer.deadline(timeout_s)], every_s=every_s)
+            with waiting_for("the node to react to the damage", timeout_s):
+                await_owed(
+                    self._observer, read, [self._observer.deadline(timeout_s)], every_s=every_s
+                )
 
     def _run_round(self) -> None:
         began = self._clock.now()

@@ -63,6 +63,7 @@ from straybit.chaos.trial.rot_expectations import (
 from straybit.chaos.trial.wording import find_check
 from straybit.journal import records
 from straybit.outcome import Outcome
+from straybit.waiting import waiting_for
 from straybit_faults.flip import FlipIdError
 
 ALARM_TIMEOUT_S = 20.0
@@ -410,7 +411,8 @@ class Trial(Phases):
 
     def _await_alarm(self, within_s: float) -> None:
         due_s = self._clock.now() - self.history.start + within_s
-        self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
+        with waiting_for("an alarm", within_s):
+            self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
         self.alarm_limit = AssertedLimit(due_s, self.alarms[0].at_s if self.alarms else None)
 
     def _drive_until_alarm(self) -> bool:

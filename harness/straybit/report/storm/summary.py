@@ -24,6 +24,11 @@ def headline_of(storm: StormRecord) -> str:
     return next(describe_storm(storm))
 
 
+def describe_result(storm: StormRecord) -> str:
+    """Return the headline as a sentence, without a full stop."""
+    return f"The cluster went through {headline_of(storm)}"
+
+
 def checks_of(storms: Iterable[StormRecord]) -> list[DataCheck]:
     """Return the check of each round that had faults or read data."""
     rounds = [round_ for storm in storms for round_ in storm.rounds]
@@ -61,6 +66,7 @@ def _tally_promises(storm: StormRecord) -> dict[str, _Reasons]:
 
 def _describe_promises(storm: StormRecord) -> Iterator[str]:
     failed = [round_.number for round_ in storm.rounds if round_.verdict is RoundVerdict.FAILED]
+    verdicts = dict(judge_promises(storm))
     for name, reasons in _tally_promises(storm).items():
         broken, held = reasons[PromiseVerdict.BROKEN], reasons[PromiseVerdict.HELD]
         counts = {
@@ -75,6 +81,8 @@ def _describe_promises(storm: StormRecord) -> Iterator[str]:
             line += f"; in round {number}, broken {broken[number]}"
         elif not held:
             line += f": {next(iter(reasons[PromiseVerdict.UNCHECKED].values()))}"
+        elif verdicts[name] is PromiseVerdict.UNCHECKED:
+            line = f"{name}: not checked: too few of the rounds with faults could test it"
         yield line
 
 

@@ -20,9 +20,9 @@ from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.journal.records import PytestResult, SourceExcerpt
 from straybit.journal.storms import StormRecord
 from straybit.quoting import gate
+from straybit.quoting.excerpts import remove_colours
 from straybit.report.ids import explain_ids
 from straybit.report.storm.summary import without_printed_test
-from straybit.report.suite.logs import remove_colours
 from straybit_faults.flip import FlipIdError
 
 MAX_SOURCE_LINES = 14

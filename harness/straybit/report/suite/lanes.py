@@ -44,6 +44,7 @@ class WriteCounts:
     intact_keys: int
     harmed_keys: int
     unread_keys: int
+    noun: str = "writes"
 
     @classmethod
     def of(cls, checks: Sequence[DataCheck], *, each_once: bool = False) -> WriteCounts:
@@ -53,7 +54,9 @@ class WriteCounts:
         checked = [check for check in checks if check.was_read]
         repeated = sum(check.repeated for check in checks) if each_once else 0
         mixed = [check.hot_keys for check in checks if check.hot_keys]
+        nouns = {"messages" if lane.kind is LaneKind.SENDS else "writes" for lane in lanes}
         return cls(
+            noun=" and ".join(sorted(nouns, reverse=True)) or "writes",
             intact=sum(check.intact for check in checks) - repeated,
             lost=sum(lane.lost for lane in lanes),
             failed=sum(lane.failed for lane in lanes),
@@ -68,8 +71,8 @@ class WriteCounts:
         if hot_keys := self._describe_hot_keys():
             parts.append(hot_keys)
         if self.intact or self.lost:
-            writes = "acknowledged writes to other keys" if hot_keys else "acknowledged writes"
-            parts.append(f"{self.intact:,} {writes} intact, {self.lost:,} lost")
+            noun = self.noun.replace("writes", "writes to other keys") if hot_keys else self.noun
+            parts.append(f"{self.intact:,} acknowledged {noun} intact, {self.lost:,} lost")
         if not parts:
             return "no data was checked"
         text = "; ".join(parts)

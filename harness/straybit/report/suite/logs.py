@@ -17,6 +17,7 @@ import msgspec
 from straybit.journal.records import SpanKind, TimelineSpan
 from straybit.journal.service_lines import ServiceLine
 from straybit.quoting import gate
+from straybit.quoting.excerpts import remove_colours, whole_words
 
 MAX_READ_BYTES = 256 * 1024
 """Number of bytes that are read from each log for one test."""
@@ -37,7 +38,6 @@ CROWD_PENALTY_S = 0.1
 _LASTING = (SpanKind.FAULT, SpanKind.REPAIR, SpanKind.RECOVERY)
 _EVENT = msgspec.json.Decoder(dict[str, Any])
 _WORD = re.compile(r"\w+")
-_COLOUR = re.compile(r"\x1b\[[\d;]*m")
 
 
 class LogFiles:
@@ -130,9 +130,4 @@ def choose_lines(
 
 def _shorten(line: ServiceLine) -> ServiceLine:
     text = gate.quote(" ".join(remove_colours(line.text).split()))
-    return msgspec.structs.replace(line, text=text[:MAX_LINE_LENGTH])
-
-
-def remove_colours(text: str) -> str:
-    """Return a text without a terminal's escape sequences for colours."""
-    return _COLOUR.sub("", text)
+    return msgspec.structs.replace(line, text=whole_words(text, 0, MAX_LINE_LENGTH))

@@ -17,14 +17,14 @@ def mixed_trials(checks: Iterable[DataCheck]) -> Iterator[tuple[str, HotKeyCheck
 
 
 def list_promises(checks: Sequence[DataCheck]) -> list[tuple[str, PromiseCheck]]:
-    """Return each promise of each trial, after the trial's prefix."""
+    """Return each promise that applies to each trial, after the trial's prefix."""
     promises = [
         (prefix, promise) for prefix, trial in mixed_trials(checks) for promise in trial.promises
     ]
     for number, check in enumerate(checks, 1):
         prefix = f"trial {number}, " if len(checks) > 1 else ""
         promises += [(prefix, promise) for promise in check.promises]
-    return promises
+    return [(prefix, promise) for prefix, promise in promises if promise.applies]
 
 
 def describe_promises(checks: Sequence[DataCheck]) -> list[str]:

@@ -23,6 +23,7 @@ from straybit.journal.records import SourceExcerpt, SpanKind, TimelineSpan
 from straybit.journal.service_lines import ServiceLine
 from straybit.journal.storms import StormRecord
 from straybit.outcome import Outcome
+from straybit.report.console.accounts import Account, account_for_repair, account_for_trial
 from straybit.report.picture import ends_of
 from straybit.report.suite.wording import describe_faults, name_checks, name_services
 
@@ -44,6 +45,7 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     trials: tuple[records.Trial, ...] = ()
     alarms: tuple[records.Alarm, ...] = ()
     recoveries: tuple[records.Recovery, ...] = ()
+    accounts: tuple[Account, ...] = ()
     histories: tuple[TrialHistory, ...] = ()
     spans: tuple[TimelineSpan, ...] = ()
     data: tuple[DataCheck, ...] = ()
@@ -57,6 +59,19 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
 def records_of(trials: Sequence[Trial]) -> dict[Trial, records.Trial]:
     """Return the record of each trial that has run, even if an exception ended it."""
     return {trial: record for trial in trials if (record := trial.record or trial.unjudged)}
+
+
+def list_accounts(trials: Trials) -> tuple[Account, ...]:
+    """Return the account of each trial that has begun, and then of each timed repair."""
+    accounts = [
+        account_for_trial(trial.record or trial.unjudged, trial.history, trial.recovery_limit_s)
+        for trial in trials.made
+        if trial.begun
+    ]
+    for repair in trials.repairs:
+        if repair.recovery:
+            accounts.append(account_for_repair(repair.recovery, repair.history))
+    return tuple(accounts)
 
 
 def services_in(trials: Sequence[Trial]) -> set[str]:

@@ -2,20 +2,55 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
+from straybit.chaos.history.records import TrialHistory
 from straybit.journal.records import Trial
 from straybit.report.facts import seconds
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 from straybit_faults.wire import Direction
 
 MAX_NAMED_SERVICES = 2
+MAX_NAMED_FAULTS = 3
 
+_NOUNS = {"Kill": "kill", "Restart": "restart", "Pause": "pause", "PowerLoss": "power failure"}
+"""The kinds of fault that have a period for each node, and are named together."""
 _CORRUPTING_TOXICS = {"bitflip": "bit flip", "setbyte": "changed byte"}
 
 
 def describe_faults(flip_ids: Sequence[str], host_faults: Sequence[str] = ()) -> str:
     """Return a phrase such as `changed byte in body, lb-2 → 5 nodes`."""
+    return "; ".join([*_describe_flips(flip_ids, "{}, {} → {}".format), *host_faults])
+
+
+def name_faults(history: TrialHistory) -> str:
+    """Return the faults as part of a sentence, such as `the kill of db`; empty without any."""
+    phrases = _describe_flips(history.flips, _name_flip)
+    periods = [period for period in history.periods if period.name not in history.flips]
+    for period in periods:
+        if noun := _NOUNS.get(period.kind):
+            alike = (other for other in periods if other.kind == period.kind)
+            nodes = name_services(node for other in alike for node in other.services)
+            phrases.append(f"the {noun} of {nodes}")
+        else:
+            phrases.append(period.description or period.name)
+    phrases = list(dict.fromkeys(phrases or history.host_faults))
+    if len(phrases) > MAX_NAMED_FAULTS:
+        phrases[1:] = [f"{len(phrases) - 1} other faults"]
+    return join_phrases(phrases)
+
+
+def join_phrases(phrases: Sequence[str]) -> str:
+    """Return `a, b and c`."""
+    return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
+
+
+def _name_flip(change: str, senders: str, receivers: str) -> str:
+    way = f"within {senders}" if senders == receivers else f"from {senders} to {receivers}"
+    return f"the {change} {way}"
+
+
+def _describe_flips(flip_ids: Sequence[str], phrase: Callable[[str, str, str], str]) -> list[str]:
     phrases = []
     alike: dict[str, list[Flip]] = {}
     for flip_id in flip_ids:
@@ -29,8 +64,8 @@ def describe_faults(flip_ids: Sequence[str], host_faults: Sequence[str] = ()) ->
     for change, flips in alike.items():
         senders = name_services(map(_sender_of, flips))
         receivers = name_services(flip.receiver for flip in flips)
-        phrases.append(f"{change}, {senders} → {receivers}")
-    return "; ".join([*phrases, *host_faults])
+        phrases.append(phrase(change, senders, receivers))
+    return phrases
 
 
 def _sender_of(flip: Flip) -> str:
@@ -49,6 +84,8 @@ def _describe_aim(aim: Aim) -> str:
             attributes = dict(pairs)
             change = _CORRUPTING_TOXICS.get(toxic, toxic)
             place = attributes.get("field") or attributes.get("text")
+            if attributes.get("write"):
+                place = "a write"
             return f"{change} in {place}" if place else change
 
 

@@ -69,8 +69,8 @@ class SuiteJournal:
         uses_straybit: bool = True,
         is_finished: bool = True,
         round_histories: Iterable[bytes] = (),
-    ) -> None:
-        """Record what a test did, and then its results. `round_histories` are lines of JSON."""
+    ) -> str:
+        """Record what a test did, and return its status. `round_histories` are lines of JSON."""
         if test.about and test.about not in self._descriptions:
             self._descriptions.append(test.about)
             self._write(records.Detail(of="pytest", data=_shared_conditions(self._descriptions)))
@@ -104,6 +104,7 @@ class SuiteJournal:
         )
         self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)
         self._store_histories(test, round_histories)
+        return status
 
     def _store_histories(self, test: ReportedTest, lines: Iterable[bytes]) -> None:
         if self._error is not None or not (test.histories or test.storms):

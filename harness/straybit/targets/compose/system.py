@@ -51,6 +51,7 @@ from straybit.targets.compose.evidence.unnamed_checks import suggest_checks
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.known.remedies import explain_history
 from straybit.targets.compose.network.traffic import link_ends, without_port
+from straybit.waiting import waiting_for
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -167,7 +168,8 @@ class ComposeSystem(InstrumentedSystem):
             return problems
         announce(f"Waiting for the application: {problems[0]}")
         timeout_s = self._services.start_timeout_s - SILENT_WAIT_S
-        return await_no_problems(probe, LIVE, timeout_s, every_s=START_POLL_S)
+        with waiting_for("the nodes to be healthy", timeout_s):
+            return await_no_problems(probe, LIVE, timeout_s, every_s=START_POLL_S)
 
     def try_uploads(self) -> list[str]:
         """Probe the known servers behind each S3 endpoint, and return the failures."""
@@ -278,7 +280,8 @@ class ComposeSystem(InstrumentedSystem):
             return self.health.failures() or self.try_uploads() or self._try_reads()
 
         timeout_s = SILENT_WAIT_S if is_stopping() else self._services.start_timeout_s
-        return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
+        with waiting_for("the restarted nodes to be healthy", timeout_s):
+            return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
 
     def _try_reads(self) -> list[str]:
         try:

@@ -38,7 +38,12 @@ def check_hot_keys(history: TrialHistory, outcome: Outcome | None, *, zero: floa
         harmed=sum(len(keys) for store in stores for keys in store.harm.values()),
         unread=sum(len(store.unread) for store in stores),
         promises=tuple(
-            PromiseCheck(name=promise.name, verdict=promise.verdict, reason=promise.reason)
+            PromiseCheck(
+                name=promise.name,
+                verdict=promise.verdict,
+                reason=promise.reason,
+                applies=promise.applies,
+            )
             for promise in promises
         ),
         violations=tuple(_examples(history, stores, promises))[:MAX_VIOLATIONS],
@@ -53,7 +58,7 @@ def _withhold(promise: PromiseFindings, outcome: Outcome | None) -> PromiseFindi
         reason = "the trial has no verdict"
     else:
         return promise
-    return PromiseFindings(promise.name, PromiseVerdict.UNCHECKED, reason)
+    return PromiseFindings(promise.name, PromiseVerdict.UNCHECKED, reason, applies=promise.applies)
 
 
 def _examples(

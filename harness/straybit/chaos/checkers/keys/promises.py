@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from operator import attrgetter
 
 from straybit.chaos.checkers.keys.linearizability import SearchLimitError, find_impasse
@@ -16,6 +16,7 @@ from straybit.chaos.checkers.ledger import check_ledger, stale_reads, store_logs
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.history.operations import Get, List, Operation, PutIf, Status, TrialStage
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.stores.connection import Kind
 from straybit.journal.data_checks import PromiseVerdict
 
 MIN_TELLING_READS = 5
@@ -36,6 +37,7 @@ class PromiseFindings:
     verdict: PromiseVerdict
     reason: str
     violations: tuple[Violation, ...] = ()
+    applies: bool = True
 
     def __str__(self) -> str:
         separator = ": " if self.verdict is PromiseVerdict.UNCHECKED else " "
@@ -66,7 +68,9 @@ def check_fresh_listings(history: TrialHistory) -> PromiseFindings:
         return promise.broken(stale, len(stale))
     promise.stores = [store for store in promise.stores if _has_request(store, List)]
     if not promise.stores:
-        return promise.unchecked("the workload has no listings of this store")
+        has_failed = any(Kind.LIST in layout.left_out for layout in history.hot_keys)
+        unchecked = promise.unchecked("the workload has no listings of this store")
+        return replace(unchecked, applies=has_failed)
     return promise.held(_LISTINGS, "listings")
 
 

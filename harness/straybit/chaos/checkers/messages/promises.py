@@ -37,7 +37,9 @@ def _check(
         reason = f"for {count_of(len(violations), 'message')}: {violations[0]}"
         return PromiseCheck(name=name, verdict=PromiseVerdict.BROKEN, reason=reason)
     if reason := _why_unchecked(logs, fault_at):
-        return PromiseCheck(name=name, verdict=PromiseVerdict.UNCHECKED, reason=reason)
+        return PromiseCheck(
+            name=name, verdict=PromiseVerdict.UNCHECKED, reason=reason, applies=bool(logs)
+        )
 
     reason = f"in {count_of(sum(len(topic.owed) - len(topic.gone) for topic in logs), 'message')}"
     if queues := [topic.layout.name for topic in topics if topic.layout.is_queue]:

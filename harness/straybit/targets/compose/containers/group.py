@@ -10,6 +10,7 @@ from straybit.backends.containers.containers import NUMBER
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary, Mount
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.quoting import gate
+from straybit.quoting.excerpts import remove_colours, whole_words
 from straybit.targets.compose.description.links import ComposeLink, Model, find_links
 from straybit.targets.compose.errors import StartError
 
@@ -143,8 +144,8 @@ class ContainerGroup(ABC):
 
 
 def _quote_end(heading: str, output: str) -> list[str]:
-    lines = [line for line in output.splitlines() if line.strip()][-LOG_LINES:]
-    quoted = [f"  {gate.quote(line)[:MAX_LINE_LENGTH]}" for line in lines]
+    lines = [line for line in remove_colours(output).splitlines() if line.strip()][-LOG_LINES:]
+    quoted = [f"  {whole_words(gate.quote(line), 0, MAX_LINE_LENGTH)}" for line in lines]
     return [heading, *quoted] if quoted else []
 
 

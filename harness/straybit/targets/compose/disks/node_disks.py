@@ -22,6 +22,7 @@ from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
+from straybit.waiting import waiting_for
 from straybit_faults.disk.private import protocol
 from straybit_faults.disk.private.protocol import CutResult, DiskUsage
 
@@ -79,7 +80,8 @@ class ContainerDisks(NodeDisks):
     def prepare(self) -> None:
         """See NodeDisks."""
         with self._explaining():
-            self._disks.make_private(self._around_restart)
+            with waiting_for("the nodes to move to copies of their volumes"):
+                self._disks.make_private(self._around_restart)
             self._sync()
 
     @contextmanager

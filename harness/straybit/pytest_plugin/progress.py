@@ -1,0 +1,113 @@
+"""The hooks that show progress and announcements while tests run.
+
+Every pytest run imports this module, so it imports as little as possible.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Generator, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from typing import TYPE_CHECKING
+
+import pytest
+
+from straybit.apps.scan.pytest.options import is_on
+from straybit.pytest_plugin.reports import CLUSTER_FIXTURE, CLUSTER_TEST
+
+if TYPE_CHECKING:
+    from straybit.chaos.trial.trials import Trials
+    from straybit.pytest_plugin.screen import Screen
+
+LOGGER = "straybit.targets"
+"""It announces what straybit is about to do to a user's containers."""
+PROGRESS: pytest.StashKey[Progress] = pytest.StashKey()
+
+
+class Progress(logging.Handler):
+    """Shows a status during each phase of a test with a cluster, when pytest prints nothing.
+
+    `-qq` leaves only the announcements.
+    """
+
+    def __init__(self, config: pytest.Config) -> None:
+        super().__init__(logging.WARNING)
+        self._config = config
+        self._is_quiet = config.getoption("verbose", 0) < -1
+        self._screen: Screen | None = None
+        self._display = ExitStack()
+        self._has_had_cluster = False
+        config.stash[PROGRESS] = self
+        logger = logging.getLogger(LOGGER)
+        logger.addHandler(self)
+        config.add_cleanup(lambda: logger.removeHandler(self))
+
+    @property
+    def _has_terminal(self) -> bool:
+        return self._config.pluginmanager.has_plugin("terminalreporter")
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Print an announcement."""
+        self._write_line(record.getMessage())
+
+    def report_step(self, test: str, text: str) -> None:
+        """Print a line about a part of a test, such as a round of a storm."""
+        from straybit.quoting import gate  # noqa: PLC0415 - only if straybit is used
+
+        if not self._is_quiet:
+            self._write_line(gate.quote(f"{test}: {text}"))
+
+    def _write_line(self, line: str) -> None:
+        from straybit.pytest_plugin.screen import Screen  # noqa: PLC0415 - as above
+
+        if screen := self._screen:
+            screen.write_line(line)
+        elif self._has_terminal:
+            with closing(Screen(self._config)) as screen:
+                screen.write_line(line)
+
+    @contextmanager
+    def _showing(self, name: str, stash: pytest.Stash) -> Iterator[None]:
+        from straybit.pytest_plugin.screen import Screen  # noqa: PLC0415 - as above
+        from straybit.pytest_plugin.ticker import Ticker  # noqa: PLC0415 - as above
+
+        def find_trials() -> Trials | None:
+            return stash[CLUSTER_TEST].trials if CLUSTER_TEST in stash else None
+
+        with closing(Screen(self._config)) as screen, closing(Ticker(screen, name, find_trials)):
+            self._screen = screen
+            try:
+                yield
+            finally:
+                self._screen = None
+
+    def pytest_sessionstart(self) -> None:
+        """Keep a failure's captured log from repeating the announcements."""
+        if plugin := self._config.pluginmanager.get_plugin("logging-plugin"):
+            plugin.report_handler.addFilter(lambda record: record.name != LOGGER)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
+        """Show the status during a phase. A check forks this process, so it gets no thread."""
+        __tracebackhide__ = True
+        uses_cluster = CLUSTER_FIXTURE in getattr(item, "fixturenames", ())
+        is_wanted = uses_cluster and self._has_terminal and not self._is_quiet
+        with self._display:
+            if is_wanted and not is_on(self._config, "check"):
+                self._has_had_cluster = True
+                self._display.enter_context(self._showing(item.name, item.stash))
+            return (yield)
+
+    pytest_runtest_setup = pytest_runtest_teardown = pytest_runtest_call
+
+    @pytest.hookimpl(wrapper=True, trylast=True)  # it ends before the terminal's summary
+    def pytest_sessionfinish(self) -> Generator[None, object, object]:
+        """Show it while an interrupted run restores volumes and stops its cluster."""
+        with self._display:
+            if self._has_had_cluster:
+                self._display.enter_context(self._showing("straybit", pytest.Stash()))
+            return (yield)
+
+    def pytest_enter_pdb(self) -> None:
+        """Leave the terminal to the debugger."""
+        self._display.close()

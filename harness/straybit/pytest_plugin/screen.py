@@ -1,0 +1,101 @@
+"""Write to the terminal from any thread, although pytest captures output."""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+import time
+from contextlib import ExitStack, nullcontext, suppress
+from typing import TextIO
+
+import pytest
+from rich.console import Console, RenderableType
+
+_ERASE_BELOW = "\x1b[J"
+_GO_BELOW = "\x1bD\x1bM\x1b7\r\n"
+"""Scroll if this is the last line, save the cursor, and go to the next line (VT100)."""
+_GO_BACK = "\x1b8"
+
+
+class Screen:
+    """Prints lines that stay, and if it `is_live`, a status below pytest's unfinished line.
+
+    The cursor always returns to where pytest left it, which rich's own `Live` cannot do.
+    Errors are ignored, because a closed pipe must not end a test.
+    """
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._terminal = config.pluginmanager.get_plugin("terminalreporter")
+        self._writer = config.get_terminal_writer()
+        self._is_worker = hasattr(config, "workerinput")  # xdist discards a worker's stdout
+        self._cleanup = ExitStack()
+        self._lock = threading.RLock()
+        self._has_status = False
+        capture = config.pluginmanager.get_plugin("capturemanager")
+        with capture.global_and_fixture_disabled() if capture else nullcontext():
+            with suppress(OSError):
+                self._writer.flush()
+            self._stream = self._copy(sys.stderr if self._is_worker else sys.stdout)
+        self.is_live = self._stream.isatty() and not self._is_worker and _allows_status(config)
+        self.silent_since = time.monotonic()
+
+    def _copy(self, stream: TextIO) -> TextIO:
+        """A copy of the descriptor stays on the terminal when pytest captures the original."""
+        try:
+            descriptor = os.dup(stream.fileno())
+        except (OSError, AttributeError):  # it is no file
+            return stream
+        copy = os.fdopen(descriptor, "w", encoding=stream.encoding, errors="replace")
+        return self._cleanup.enter_context(copy)
+
+    def write_line(self, line: str) -> None:
+        """Print a line of its own."""
+        with self._lock:
+            self._erase_status()
+            if self._terminal and not self._is_worker and self._writer.width_of_current_line:
+                self._write("\n")
+                # pytest's own way to end its line would write to the captured stream.
+                self._writer._current_line = ""
+                self._terminal.currentfspath = None
+            self._write(f"{line}\n")
+            self.silent_since = time.monotonic()
+
+    def show_status(self, status: RenderableType) -> None:
+        """Replace the status by the first line of this one."""
+        with self._lock, suppress(OSError):
+            columns = os.get_terminal_size(self._stream.fileno()).columns or self._writer.fullwidth
+            console = Console(
+                file=self._stream, width=columns - 1, no_color=not self._writer.hasmarkup
+            )
+            with console.capture() as rendered:
+                console.print(status)
+            line = rendered.get().partition("\n")[0]
+            self._has_status = True
+            self._write(f"{_GO_BELOW}{line}{_ERASE_BELOW}{_GO_BACK}")
+
+    def close(self) -> None:
+        """Erase the status."""
+        with self._lock, suppress(OSError):
+            self._erase_status()
+            self._cleanup.close()
+
+    def _erase_status(self) -> None:
+        if self._has_status:
+            self._has_status = False
+            self._write(_ERASE_BELOW)
+
+    def _write(self, text: str) -> None:
+        with suppress(OSError, ValueError):
+            self._stream.write(text)
+            self._stream.flush()
+
+
+def _allows_status(config: pytest.Config) -> bool:
+    """Return False in CI, and if a test's own output would run into the status."""
+    if os.environ.get("CI") or os.environ.get("TERM") == "dumb":
+        return False
+    has_live_log = config.pluginmanager.has_plugin("logging") and (
+        config.getini("log_cli") or config.getoption("log_cli_level")
+    )
+    return config.getoption("capture", "no") in ("fd", "sys") and not has_live_log

@@ -1,0 +1,59 @@
+"""The harm in a trial, as one sentence that needs no glossary. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from straybit.chaos.checkers.data.protocol import ReportContext, Risk
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.journal.data_checks import DataCheck
+from straybit.report.suite.lanes import WriteCounts
+from straybit.report.suite.wording import join_phrases, name_faults
+
+
+def summarize_harm(findings: TrialFindings, risks: Collection[Risk]) -> str:
+    """Name the faults and each of these kinds of harm, without a full stop."""
+    harm = [*_to_data(findings, risks), *_to_service(findings, risks)]
+    return after_faults(findings, join_phrases(harm))
+
+
+def after_faults(findings: TrialFindings, clause: str) -> str:
+    """Begin a clause with the faults. The evidence shows their order, and not a cause."""
+    faults = name_faults(findings.history)
+    return f"After {faults}, {clause}" if faults else f"Without a fault from straybit, {clause}"
+
+
+def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
+    if Risk.LOST_WRITES in risks:
+        old = " (old ones too)" if Risk.LOST_OLD_DATA in risks else ""
+        yield _describe_loss(findings) + old
+    elif Risk.LOST_OLD_DATA in risks:
+        yield "data that had been stored earlier was missing"
+    if Risk.WRONG_DATA in risks:
+        is_unreported = not (findings.detections or findings.history.missing_logs)
+        remark = " that no known check reported" if is_unreported else ""
+        yield f"the cluster held or returned wrong data{remark}"
+    if Risk.SPREAD in risks:
+        yield "the damage spread to other nodes"
+
+
+def _describe_loss(findings: TrialFindings) -> str:
+    """That risk also covers replicas that disagree, and deleted keys that return."""
+    empty = DataCheck(summary="")
+    usual = (data for data in findings.data if Risk.LOST_WRITES in data.find_risks())
+    checks = [data.add_to(empty, ReportContext(zero=0)) for data in usual if not data.workload]
+    counts = WriteCounts.of(checks)
+    if counts.lost:
+        return f"{counts.noun} that the cluster had acknowledged were missing"
+    return f"some {counts.noun} were undone or differed between nodes"
+
+
+def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
+    if Risk.CRASH in risks:
+        yield f"{', '.join(findings.crashed)} crashed"
+    if Risk.NO_FAILOVER in risks:
+        yield "no other node took over the writes in time"
+    if Risk.LATE_RECOVERY in risks:
+        yield "the recovery took longer than its budget"
+    if Risk.NO_RECOVERY in risks:
+        yield "the cluster did not fully recover" if findings.stays_broken else "a request hung"

@@ -1,0 +1,49 @@
+"""straybit's section at the end of a pytest run. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.quoting import gate
+from straybit.report.console.lines import describe_test
+from straybit.report.console.table import Row, draw_table, row_of
+from straybit.report.ids import notes_on_ids
+from straybit.report.storm.summary import checks_of
+from straybit.report.suite.lanes import notes_on_own_data
+from straybit.report.suite.story import ReportedTest
+
+LOG_WIDTH = 160
+"""The width of the table where no terminal limits it."""
+_LEGEND = (
+    "Recovery counts from the end of the fault. An outage is a time without a successful write."
+)
+
+
+class RunSummary:
+    """Collects the lines and the row of each test, and the notes that tests share."""
+
+    def __init__(self, verbosity: int) -> None:
+        self._verbosity = verbosity
+        self._lines: list[str] = []
+        self._rows: list[Row] = []
+        self._notes: list[str] = []
+
+    def add(self, test: ReportedTest, status: str, *, failure: str = "") -> None:
+        """Add a test. `failure` is what pytest prints about it."""
+        lines = describe_test(test, status, verbosity=self._verbosity, failure=failure)
+        self._lines += lines
+        if test.accounts or test.storms:
+            self._rows.append(row_of(test, status))
+        own_data = notes_on_own_data([*test.data, *checks_of(test.storms)])
+        self._notes += [gate.quote(f"Note: {note}.") for note in own_data]
+        self._notes += notes_on_ids("\n".join([failure, *lines]))
+
+    def render(self, *, width: int = LOG_WIDTH, has_colours: bool = False) -> Iterator[str]:
+        """Yield the lines of the section."""
+        yield from self._lines
+        if self._rows:
+            yield ""
+            yield from draw_table(self._rows, width=width, has_colours=has_colours)
+            yield ""
+            yield _LEGEND
+        yield from dict.fromkeys(self._notes)
