@@ -46,7 +46,8 @@ Importing these plugins would take most of their time, and slow motion would cha
 """
 
 _BUSY = re.compile(
-    r"INVALID: (the machine stalled|other programs took \d+%|the processors were fully busy)"
+    r"(?:INVALID|No verdict): "
+    r"(the machine stalled|other programs took \d+%|the processors were fully busy)"
 )
 """What a trial without a verdict says if the machine was too busy."""
 _WHY: pytest.StashKey[str] = pytest.StashKey()

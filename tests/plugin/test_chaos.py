@@ -69,16 +69,13 @@ def test_without_defences_the_tests_of_checksums_fail(suite):
 
 
 def test_with_a_tiny_budget_the_tests_of_recovery_fail(suite):
-    """Each prints the measured time beside the budget,
+    """Each prints the measured time in the table,
     and the command that repeats the whole test.
     """
     result = suite("--straybit-budgets=10ms", "test_recovery.py")
     result.assert_outcomes(failed=3)
     output = result.stdout.str()
-    assert (
-        len(re.findall(r"^  recovery took [\d.]+ m?s; the budget is 10 ms$", output, re.MULTILINE))
-        == 3
-    )
+    assert len(re.findall(r"^failed .* [\d.]+ m?s.*, late ", output, re.MULTILINE)) == 3
     assert output.count("repeat: pytest ") == 3
 
 

@@ -252,7 +252,7 @@ def test_a_dangerous_outcome_fails_a_test_that_does_not_expect_it(failures):
     failures.assert_outcomes(failed=2, errors=2, passed=1)
     failures.stdout.fnmatch_lines(
         [
-            "The corrupted message spread wrong values to other servers (SPREAD).",
+            "After the bit flip in *, wrong data spread to other nodes*",
             "*",
             "FAILED *::test_silent*",
         ]
@@ -270,10 +270,8 @@ def test_a_failure_is_reported_in_a_few_lines(failures):
     told = re.split(r"\n_{5,} ", re.split("=+ straybit =", text)[0])[1:]
     parts = {re.search(r"test_\w+", part)[0]: part.splitlines()[1:] for part in told}
     assert max(map(len, parts.values())) <= 15
-    assert (
-        parts["test_silent"][0]
-        == "The corrupted message spread wrong values to other servers (SPREAD)."
-    )
+    assert parts["test_silent"][0].startswith("After the bit flip in ")
+    assert "(SPREAD)" not in text
     assert parts["test_unknown_check"][0].startswith(
         "there is no check 'gossip-cbc'; did you mean 'gossip-crc'?"
     )

@@ -80,11 +80,15 @@ def project(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def printed(warm_pytest, project):
-    """The lines of each test in pytest's summary."""
+def output(warm_pytest, project):
     (project / "test_a.py").write_text(SUITE)
     options = ("--straybit-backend=sim", "--straybit-budgets=recovered=3s", "--straybit-report=out")
-    output = warm_pytest.run(project, "-v", *options).stdout.str()
+    return warm_pytest.run(project, "-vv", "-rN", *options).stdout.str()
+
+
+@pytest.fixture(scope="module")
+def printed(output):
+    """The lines of each test in pytest's summary."""
     return dict(re.findall(r"^test_a.py::(\w+)\n((?:  .*\n)+)", output, re.MULTILINE))
 
 
@@ -95,10 +99,10 @@ def reports(printed, project):
 
 def test_each_promise_has_a_line(printed):
     """That needs neither a fault nor an expectation."""
-    reads, listings, order = printed["test_without_fault"].splitlines()[-3:]
-    assert reads.startswith("  fresh reads: held in ")
-    assert listings.startswith("  fresh listings: not checked: ")
-    assert order.startswith("  linearizability: held in ")
+    reads, order, outcome = printed["test_without_fault"].splitlines()[-3:]
+    assert reads.startswith("    fresh reads: held in ")
+    assert outcome.endswith(" is MASKED")
+    assert order.startswith("    linearizability: held in ")
 
 
 @pytest.mark.parametrize(
@@ -107,7 +111,7 @@ def test_each_promise_has_a_line(printed):
 )
 def test_no_promise_holds_in_a_trial_without_a_verdict(printed, name, reason):
     """The store itself was right."""
-    assert printed[name].count(f": not checked: the trial {reason}") == 3
+    assert printed[name].count(f": not checked: the trial {reason}") == 2
 
 
 @pytest.mark.parametrize("name", ["test_stale", "test_asserted", "test_harm"])
@@ -123,14 +127,20 @@ def test_a_violation_is_printed_and_stored_once(printed, reports, name):
 
 def test_a_broken_promise_is_not_called_harmless(printed, reports):
     """The test has passed, but a client got a wrong answer."""
-    assert "harmless" in printed["test_without_fault"]
+    assert "this test does not require it" in printed["test_stale"]
     assert "harmless" not in printed["test_stale"]
     assert (reports / "report.html").read_text().count("No lasting damage") == 2
 
 
-def test_a_pass_explains_the_names_in_its_sentence(printed):
-    """It has no failure message that would."""
-    assert "v7 is the seventh value" in printed["test_stale"]
+def test_a_pass_explains_the_names_in_its_sentence(output):
+    """One note serves all tests."""
+    assert output.count("v7 is the seventh value") == 1
+
+
+def test_a_store_without_listings_hears_nothing_of_them(output, reports):
+    """Only the files for programs have that promise."""
+    assert "listings" not in output + (reports / "report.html").read_text()
+    assert "fresh listings" in (reports / "result.json").read_text()
 
 
 @pytest.mark.parametrize("name", ["summary.md", "junit.xml", "report.html"])

@@ -1,12 +1,7 @@
 """What the terminal and the reports show of a storm."""
 
 import html
-import os
-import pty
 import re
-import subprocess
-import sys
-from contextlib import suppress
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -160,7 +155,7 @@ def test_rounds_are_not_listed_as_trials(tests, output):
     test = tests["test_no_data"]
     assert len(test.trials) == 1
     assert [span.kind for span in test.spans].count("fault") == 1
-    assert "passed\n  no data was checked\n" in summary_of("test_no_data", output)
+    assert "passed.\n    no data was checked" in summary_of("test_no_data", output)
 
 
 @pytest.mark.parametrize(("name", "number"), [("test_harm", 3), ("test_later", 2)])
@@ -226,23 +221,3 @@ def test_a_stopped_storm_reports_its_rounds(warm_pytest, tmp_path, signal, pid, 
     assert "Round 2" in (tmp_path / "out/report.html").read_text()
     assert len(list(read_histories(tmp_path / "out/histories.ndjson"))) == (2 if workers else 3)
     assert not list(tmp_path.glob("out/.storms*"))
-
-
-@pytest.mark.parametrize("ci", ["", "true"])
-def test_a_terminal_has_a_bar_except_in_ci(tmp_path, ci):
-    """Secrets are masked, and the cursor comes back."""
-    write_project(tmp_path, SUITE.replace("no_data", "no_data_Zq81xw77Kp"))
-    ours, theirs = pty.openpty()
-    command = [sys.executable, "-m", "pytest", "-q", "-kno_data", *OPTIONS]
-    environment = {**os.environ, "CI": ci, "TERM": "xterm", "DB_PASSWORD": "Zq81xw77Kp"}
-    shown = b""
-    with subprocess.Popen(command, cwd=tmp_path, env=environment, stdout=theirs) as process:
-        os.close(theirs)
-        with suppress(OSError):  # how Linux reports the end
-            while data := os.read(ours, 4096):
-                shown += data
-    os.close(ours)
-    assert process.returncode == 0
-    assert b"round 3: no fault: passed" in shown
-    assert b"Zq81xw77Kp" not in shown
-    assert ("━" in shown.decode()) == (b"\x1b[?25h" in shown) == (not ci)

@@ -28,6 +28,6 @@ def test_the_terminal_and_the_reports_have_the_caveat(pytester, run_pytest):
     pytester.makepyfile(SUITE)
     result = run_pytest("--straybit-backend=sim", "--straybit-report=out")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["  cannot confirm each node's return: *gossip-1, gossip-2"])
+    result.stdout.fnmatch_lines(["    cannot confirm each node's return: *gossip-1, gossip-2"])
     assert "did not name gossip-1, gossip-2" in (pytester.path / "out/report.html").read_text()
     assert "cannot confirm each node" in (pytester.path / "out/summary.md").read_text()

@@ -90,8 +90,8 @@ def test_memory(cluster):
 def test_a_limit_is_named_and_gives_no_verdict(run_suite):
     """The next test has a verdict again."""
     output = run_suite(AT_LIMITS + KILL, pids_limit=60, mem_limit="64m", memswap_limit="64m")
-    assert "INVALID: db reached its pids_limit of 60" in output
-    assert "INVALID: db reached its mem_limit of 64 MiB" in output
+    assert "No verdict: db reached its pids_limit of 60" in output
+    assert "No verdict: db reached its mem_limit of 64 MiB" in output
     assert "1 passed, 2 errors" in output
 
 

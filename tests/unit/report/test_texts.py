@@ -13,6 +13,7 @@ from markdown_it import MarkdownIt
 from report_samples import SAMPLES, control, july_trial, started, write_demo, write_sample
 from rich.console import Console
 
+from straybit.chaos.history.records import TrialHistory
 from straybit.journal.records import (
     Detection,
     Error,
@@ -26,8 +27,7 @@ from straybit.journal.result import Series, fold
 from straybit.outcome import Outcome
 from straybit.report import facts, figures
 from straybit.report.ci import LIMIT_BYTES, junit_xml, summary_md
-from straybit.report.pytest_run import describe_test
-from straybit.report.suite.story import ReportedTest
+from straybit.report.console.accounts import account_for_trial
 from straybit.report.terminal import print_result
 from straybit.report.write import load_result, write_reports
 
@@ -335,5 +335,5 @@ def test_pytest_says_when_a_flip_was_detected_by_luck():
     """Otherwise a parser's error would read like a checksum's."""
     times = {"phases": TrialPhases(detected_s=0.5), "budgets": {"detected": 2.0}}
     trial = detected_trial("1", ("parse", ""), by_luck=True, **times)
-    _, line = describe_test(ReportedTest(test="test_a", trials=(trial,)), verbose=True)
-    assert line.startswith("  DETECTED by parse, by luck, after")
+    history = TrialHistory(id="t1", budgets={"detected": 2, "recovered": 5}, ended=1)
+    assert "parse detected the damage by luck" in account_for_trial(trial, history, None).sentence

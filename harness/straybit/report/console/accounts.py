@@ -30,6 +30,7 @@ class Account(msgspec.Struct, frozen=True, kw_only=True):
     faults: str
     kinds: tuple[str, ...] = ()
     sentence: str = ""
+    is_repair: bool = False
     has_verdict: bool = True
     risks: tuple[Risk, ...] = ()
     has_unread_data: bool = False
@@ -80,6 +81,7 @@ def account_for_repair(recovery: records.Recovery, history: TrialHistory) -> Acc
         risks.add(Risk.LATE_RECOVERY)
     return account(
         sentence=sentence,
+        is_repair=True,
         risks=tuple(sorted(risks)),
         has_unread_data=any(data.unread for data in findings.data),
         recovered_s=recovery.took_s,

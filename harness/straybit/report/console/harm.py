@@ -31,9 +31,9 @@ def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
         yield "data that had been stored earlier was missing"
     if Risk.WRONG_DATA in risks:
         is_unreported = not (findings.detections or findings.history.missing_logs)
-        remark = " that no known check reported" if is_unreported else ""
-        yield f"the cluster held or returned wrong data{remark}"
-    if Risk.SPREAD in risks:
+        fate = "spread to other nodes" if Risk.SPREAD in risks else "was stored or returned"
+        yield f"wrong data {fate}{' (no known check reported it)' if is_unreported else ''}"
+    elif Risk.SPREAD in risks:
         yield "the damage spread to other nodes"
 
 

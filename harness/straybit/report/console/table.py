@@ -88,6 +88,8 @@ def _describe_recovery(test: ReportedTest) -> str:
     times = [account.recovered_s for account in test.accounts]
     times += [span.took_s for span in slowest_recoveries(test.storms)]
     parts = list(dict.fromkeys(account.recovery for account in test.accounts if account.recovery))
+    if parts and test.accounts[-1].is_repair and not test.accounts[-1].recovery:
+        parts = [f"{seconds(test.accounts[-1].recovered_s)} after a repair"]
     if not parts:
         known = [took_s for took_s in times if took_s is not None]
         parts.append(seconds(max(known)) if known else "not timed")

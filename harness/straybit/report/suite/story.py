@@ -62,16 +62,18 @@ def records_of(trials: Sequence[Trial]) -> dict[Trial, records.Trial]:
 
 
 def list_accounts(trials: Trials) -> tuple[Account, ...]:
-    """Return the account of each trial that has begun, and then of each timed repair."""
-    accounts = [
-        account_for_trial(trial.record or trial.unjudged, trial.history, trial.recovery_limit_s)
-        for trial in trials.made
-        if trial.begun
-    ]
+    """Return the account of each trial that has begun and of each timed repair, in order."""
+    timed: list[tuple[float, Account]] = []
+    for trial in trials.made:
+        if trial.begun:
+            record = trial.record or trial.unjudged
+            account = account_for_trial(record, trial.history, trial.recovery_limit_s)
+            timed.append((trial.history.start, account))
     for repair in trials.repairs:
         if repair.recovery:
-            accounts.append(account_for_repair(repair.recovery, repair.history))
-    return tuple(accounts)
+            account = account_for_repair(repair.recovery, repair.history)
+            timed.append((repair.history.start, account))
+    return tuple(account for _, account in sorted(timed, key=lambda pair: pair[0]))
 
 
 def services_in(trials: Sequence[Trial]) -> set[str]:

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.chaos.history.rot import RotChange, RotHistory, RotReceipt
-from straybit.report.pytest_run import describe_test
+from straybit.report.console.lines import describe_test
 from straybit.report.suite.story import ReportedTest
 from straybit.target import Notice
 from straybit.targets.compose.description.hints import Hints
@@ -106,5 +106,5 @@ def test_a_suggestion_replaces_only_a_placeholder(pattern, suffix):
 def test_a_verbose_pass_shows_the_advice_once():
     """A quiet run shows none."""
     test = ReportedTest(test="test_a", histories=(flip_history(suggested_checks=("hint",)),) * 2)
-    assert list(describe_test(test, verbose=True)) == ["test_a", "  hint"]
-    assert list(describe_test(test, verbose=False)) == []
+    assert list(describe_test(test, verbosity=1)) == ["test_a", "    hint"]
+    assert list(describe_test(test)) == []

@@ -4,11 +4,6 @@ import pytest
 
 from straybit import BitFlip, Toxic
 from straybit.engine.capture.messages import TrafficReader
-from straybit.journal.data_checks import DataCheck
-from straybit.journal.records import Trial
-from straybit.outcome import Outcome
-from straybit.report.pytest_run import describe_test
-from straybit.report.suite.story import ReportedTest
 from straybit.targets.compose.description.files import default_override
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
 from straybit.targets.compose.network.seen_flips import as_source, suggest_flip
@@ -105,30 +100,9 @@ def test_only_a_default_file_has_an_override(tmp_path):
     assert default_override(tmp_path / "test.yaml") is None
 
 
-def test_the_summary_leaves_the_advice_to_the_error():
-    """A trial has one line there."""
-    trial = Trial(id="t1", outcome=Outcome.INVALID, why="no message matched\nTry this flip:")
-    _, line = describe_test(ReportedTest(test="test_a", trials=(trial,)), verbose=True)
-    assert line == "  INVALID: no message matched"
-
-
 def test_a_long_line_is_shown_around_its_message():
     """A log of JSON begins with other members."""
     line = f'{{"t":"{"1" * 400}","msg":"read checksum error","n":"{"2" * 400}"}}'
     _, shown, *_ = describe_new_lines("crc", "a", [], [line]).splitlines()
     assert "read checksum error" in shown
     assert len(shown) < 320
-
-
-@pytest.mark.parametrize(
-    ("problem", "was_outage", "is_harmless"),
-    [("", False, True), ("failed: recovered after 9 s", False, False), ("", True, False)],
-)
-def test_only_a_pass_with_some_writes_is_called_harmless(problem, was_outage, is_harmless):
-    """A failure comes before all other lines."""
-    trial = Trial(id="t1", outcome=Outcome.MASKED, why="it worked again")
-    data = (DataCheck(summary="intact", was_outage=was_outage),)
-    test = ReportedTest(test="test_a", trials=(trial,), data=data)
-    _, *lines = describe_test(test, verbose=True, problem=problem)
-    assert ("harmless" in "".join(lines)) == is_harmless
-    assert lines[0].strip().startswith(problem or "MASKED")
