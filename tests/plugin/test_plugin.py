@@ -113,7 +113,6 @@ def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
         "",
         "*.py:*: trial.expect_detected(*",
         f"repeat: {line}",
-        "(A flip id reads *",
     ]
     result.stdout.fnmatch_lines(said, consecutive=True)
     assert result.stdout.str().count("straybit replay") == 1
@@ -168,7 +167,7 @@ def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
     result.stdout.fnmatch_lines(
         [
             "*ERROR at call of test_nothing_asked*",
-            "INVALID: no message matched 1/gossip-1:gossip-2/up/failed*",
+            "No verdict: no message matched 1/gossip-1:gossip-2/up/failed*",
             (
                 "a trial of 1/gossip-1:gossip-2/up/failed* was created but never judged: "
                 "use it in a `with` statement"

@@ -336,4 +336,5 @@ def test_pytest_says_when_a_flip_was_detected_by_luck():
     times = {"phases": TrialPhases(detected_s=0.5), "budgets": {"detected": 2.0}}
     trial = detected_trial("1", ("parse", ""), by_luck=True, **times)
     history = TrialHistory(id="t1", budgets={"detected": 2, "recovered": 5}, ended=1)
+    history.away = ("db is stopped",)  # so that no recovery is due
     assert "parse detected the damage by luck" in account_for_trial(trial, history, None).sentence

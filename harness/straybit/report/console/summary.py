@@ -15,7 +15,8 @@ from straybit.report.suite.story import ReportedTest
 LOG_WIDTH = 160
 """The width of the table where no terminal limits it."""
 _LEGEND = (
-    "Recovery counts from the end of the fault. An outage is a time without a successful write."
+    "Recovery counts from the end of the fault. An outage is a gap between successful writes. "
+    "A dash means not measured."
 )
 
 

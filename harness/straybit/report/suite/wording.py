@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterable, Sequence
 
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.journal.records import Trial
 from straybit.report.facts import seconds
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
@@ -29,15 +30,22 @@ def name_faults(history: TrialHistory) -> str:
     periods = [period for period in history.periods if period.name not in history.flips]
     for period in periods:
         if noun := _NOUNS.get(period.kind):
-            alike = (other for other in periods if other.kind == period.kind)
+            alike = [other for other in periods if other.kind == period.kind]
             nodes = name_services(node for other in alike for node in other.services)
-            phrases.append(f"the {noun} of {nodes}")
+            phrases.append(f"the {noun} of {nodes}{' in turn' if _took_turns(alike) else ''}")
         else:
             phrases.append(period.description or period.name)
     phrases = list(dict.fromkeys(phrases or history.host_faults))
     if len(phrases) > MAX_NAMED_FAULTS:
         phrases[1:] = [f"{len(phrases) - 1} other faults"]
     return join_phrases(phrases)
+
+
+def _took_turns(periods: Sequence[FaultPeriod]) -> bool:
+    """Return whether these hit different nodes, and never two at once."""
+    pairs = itertools.pairwise(periods)
+    are_apart = all(one.ended is not None and one.ended < later.began for one, later in pairs)
+    return are_apart and len({period.services for period in periods}) > 1
 
 
 def join_phrases(phrases: Sequence[str]) -> str:
