@@ -34,6 +34,13 @@ def test_up(cluster):
     trial.expect_outage(at_most_s=15)
     assert all("v=7.0" in cluster.exec(node, "redis-server --version") for node in NODES)
 
+def test_new_replica(cluster):
+    with cluster.trial(Join("spare")) as trial:
+        trial.join("spare", wait=False)
+        trial.watch(1)  # it would take writes, and then drop them
+        cluster.exec("spare", "redis-cli -a $REDIS_PASSWORD replicaof primary 6379")
+    trial.expect_recovered()
+
 def test_back(cluster):
     assert all("v=6.2" in cluster.exec(node, "redis-server --version") for node in NODES)
     for image in ("redis:7-alpine", "straybit-store:redis62"):
@@ -47,7 +54,13 @@ def test_redis_rolls_up_but_not_back(project):
     """Version 6.2 cannot load the snapshot of 7.0. The next test has the old cluster again."""
     text = prepare(project, "redis").replace("redis:7-alpine", "straybit-store:redis62")
     text = text.replace("--appendonly yes ", "")
-    expected = {"test_up": INTACT, "test_back": "failed CRASH replica-1 exited", ROLL: INTACT}
+    text = text.replace("\nnetworks:", "  spare: {<<: *node, profiles: [spare]}\n\nnetworks:")
+    expected = {
+        "test_up": INTACT,
+        "test_new_replica": INTACT,
+        "test_back": "failed CRASH replica-1 exited",
+        ROLL: INTACT,
+    }
     assert "Can't handle RDB format version 10" in run(project, text, REDIS, expected)
 
 

@@ -177,7 +177,8 @@ def _has_lost_oldest(store: StoreLog, gone: Collection[str]) -> bool:
 
 def stale_reads(store: StoreLog) -> list[Reading]:
     """Return the reads in which a replica missed a write that was acknowledged before."""
-    return [read for read in store.reads if read.missing and read.node in store.layout.replicas]
+    replicas = set(store.layout.replicas).difference(store.layout.joined)  # these began empty
+    return [read for read in store.reads if read.missing and read.node in replicas]
 
 
 def telling_reads(store: StoreLog, since: float, until: float) -> list[Reading]:

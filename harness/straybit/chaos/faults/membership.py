@@ -131,9 +131,8 @@ class _Joined(_Change):
         for store, role in self._roles.items():
             role.give_to(store, node)
         for workload in self._workloads:
-            workload.admit(node)
-            if node in workload.layout.readers and workload.keys.shows_copies:
-                self._newcomers.append(Newcomer(workload.keys, node))
+            if newcomer := workload.admit(node):
+                self._newcomers.append(newcomer)
         self._receipts.append(f"{node} has started")
 
     def _describe_lack(self) -> list[str]:

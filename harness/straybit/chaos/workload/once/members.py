@@ -2,25 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 
 from straybit.chaos.checkers.readings import Reading, StoreLog, find_owed
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.stores.members import without
-
-
-def add_to_layout(keys: UniqueKeys, node: str) -> None:
-    """Use a node that the store has just got."""
-    layout, path = keys.layout, keys.path
-    layout.joined += (node,)
-    if node in path.writers:
-        layout.writers += (node,)
-    if node in path.readers:
-        keys.readers += (node,)
-        layout.readers += (node,)
-    if node in path.replicas:
-        layout.replicas += (node,)
 
 
 def remove_from_layout(keys: UniqueKeys, node: str) -> None:
@@ -35,14 +22,39 @@ def remove_from_layout(keys: UniqueKeys, node: str) -> None:
 
 
 class Newcomer:
-    """Tells when a new node has the data from before its start. The audit checks the rest."""
+    """Tells when a new node has the data from before its start. The audit checks the rest.
 
-    def __init__(self, keys: UniqueKeys, node: str) -> None:
-        self.is_replica = node in keys.layout.replicas
+    It calls `send_through` once clients may use the node. Before that, the node may be a store
+    of its own, which rightly drops its writes when it is told to join.
+    """
+
+    def __init__(
+        self, keys: UniqueKeys, node: str, send_through: Callable[[Collection[str]], None]
+    ) -> None:
+        self.is_replica = node in keys.path.replicas
         self._keys = keys
         self._node = node
+        self._send_through = send_through
         self._earlier = keys.kept_keys()
         self._has_all = False
+        self._is_in_use = False
+
+        layout = keys.layout
+        layout.joined += (node,)
+        keys.readers += (node,)
+        layout.readers += (node,)
+        if self.is_replica:
+            layout.replicas += (node,)
+        elif layout.replicates_one_log:  # a new shard only gets the writes that are sent to it
+            self._use()
+
+    def _use(self) -> None:
+        if self._is_in_use:
+            return
+        self._is_in_use = True
+        if self._node in self._keys.path.writers:
+            self._keys.layout.writers += (self._node,)
+        self._send_through([self._node])
 
     def describe_lack(self) -> Iterator[str]:
         """Read, and yield a line unless it has what it must."""
@@ -64,6 +76,7 @@ class Newcomer:
             yield f"{node} lacks {len(lacked):,} writes from before its start"
         else:
             self._has_all = self.is_replica
+            self._use()
 
     def _find_shard(self, log: StoreLog, holdings: Mapping[str, Reading], shown: set[str]) -> None:
         """A node that has a copy of some write of a shard follows its log, and so owes them all."""

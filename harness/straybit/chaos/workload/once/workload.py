@@ -20,7 +20,7 @@ from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
 from straybit.chaos.workload.once.bursts import Bursts
 from straybit.chaos.workload.once.fence import has_caught_up
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.once.members import add_to_layout, remove_from_layout
+from straybit.chaos.workload.once.members import Newcomer, remove_from_layout
 from straybit.chaos.workload.once.rounds import KeyRounds
 from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
 from straybit.chaos.workload.once.traffic import SteadyKeys
@@ -127,10 +127,12 @@ class WriteOnce(Workload):
         send_through(self.store.nodes)
         self._send_through = send_through
 
-    def admit(self, node: str) -> None:
-        """Extend the running traffic to a node that the store has just got."""
-        add_to_layout(self.keys, node)
-        self._send_through([node])
+    def admit(self, node: str) -> Newcomer | None:
+        """Expect the data on a node that the store has just got, if it can show its own copy."""
+        if node not in self.keys.path.readers or not self.keys.shows_copies:
+            return None
+        # The traffic may have started anew by the time that the node is ready.
+        return Newcomer(self.keys, node, lambda nodes: self._send_through(nodes))  # noqa: PLW0108
 
     def dismiss(self, node: str) -> None:
         """Go on without a node that has left the store."""
