@@ -39,6 +39,12 @@ class Arrival(MemberChange, Protocol):
 
     peer: str
 
+    def is_starting(self) -> bool:
+        """Return whether it runs, but does not listen yet."""
+
+    def await_start(self) -> None:
+        """Wait while it `is_starting`, for as long as a node may take to start."""
+
 
 class Maintenance:
     """Nodes that can only be restarted. A target overrides what it can do.

@@ -116,6 +116,7 @@ class _Joined(_Change):
             if not store.stores_objects  # S3 is reached through its endpoints
         }
         self._groups = [name for name, nodes in site.groups.items() if arrival.peer in nodes]
+        self._arrival = arrival
         self._newcomers: list[Newcomer] = []
         self._started_at = 0.0
         self._took_s: float | None = None
@@ -135,7 +136,12 @@ class _Joined(_Change):
                 self._newcomers.append(newcomer)
         self._receipts.append(f"{node} has started")
 
+    def revert_and_wait(self) -> None:
+        self._arrival.await_start()
+
     def _describe_lack(self) -> list[str]:
+        if self._took_s is None and self._arrival.is_starting():
+            return [f"{self._node} does not listen yet"]
         if problem := self._site.probe_node(self._node):
             return [problem]
         lines = [line for newcomer in self._newcomers for line in newcomer.describe_lack()]

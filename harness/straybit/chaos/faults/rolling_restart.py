@@ -40,7 +40,7 @@ class _Roll:
     def __init__(self, value: RollingRestart, site: Site) -> None:
         self.value = value
         self.nodes = site.single_nodes(value.host)
-        self.waiting = list(self.nodes)
+        self.done: list[str] = []
         self.has_changed_image = False
         self._site = site
         site.require_described(self.nodes)
@@ -52,13 +52,14 @@ class _Roll:
 
     def take_next(self) -> str:
         """Ask again each time, since the lead can move during the roll."""
+        waiting = [node for node in self.nodes if node not in self.done]
         leaders: set[str] = set()
         for store in self._site.stores():
-            candidates = [node for node in store.nodes_with(Kind.LEADER) if node in self.waiting]
+            candidates = [node for node in store.nodes_with(Kind.LEADER) if node in waiting]
             reasons = ask_for_leaders(store, candidates, self._site.clock)
             leaders.update(node for node in candidates if reasons[node] is None)
-        node = min(self.waiting, key=leaders.__contains__)
-        self.waiting.remove(node)
+        node = min(waiting, key=leaders.__contains__)
+        self.done.append(node)
         return node
 
 
@@ -93,6 +94,13 @@ class _Turn(CleanStop):
             super()._resume(wait=wait)
         else:
             self._roll.upgrade.start(self._node)
+
+    def describe_effect(self) -> str:
+        roll = self._roll
+        lines = [super().describe_effect()]
+        if roll.upgrade is not None and self._node == roll.done[-1]:
+            lines.append(f"{', '.join(roll.done)} started on {roll.value.image}")
+        return "; ".join(filter(None, lines))
 
     def describe_halt(self) -> str:
         return f"the roll stopped after {self.description}"

@@ -111,8 +111,9 @@ class FaultDriver:
 
     def _change_members(self, fault: Fault, *, wait: bool) -> None:
         self._observer.apply(fault)
-        self._log.revert(fault)
-        if wait and fault.own_probe:
+        awaits_data = wait and fault.own_probe is not None
+        self._log.revert(fault, wait=not awaits_data)  # probes time a start more exactly
+        if awaits_data:
             await_catch_up(self._observer, fault)
 
     @contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Iterator
 from functools import partial
 
@@ -26,6 +27,9 @@ from straybit.targets.compose.system import START_POLL_S, ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.names import suggest_alternatives
 
+OTHER_PORTS_S = 15.0
+"""How long a node may listen only on ports that its peer lacks, such as one for its first copy."""
+
 
 class NewNode(ClusterChange):
     """See `Arrival`."""
@@ -40,6 +44,7 @@ class NewNode(ClusterChange):
         self._name = service
         self._port = port
         self._id = ""
+        self._elsewhere_since = math.inf
         with explaining(fault):
             self._model = application.model_with_profiles()
             _require_absent(host.services, service, self._model)
@@ -126,7 +131,7 @@ class NewNode(ClusterChange):
     # -- during it ---------------------------------------------------------------------------------
 
     def perform(self) -> None:
-        """See MemberChange. The node listens on return, unless it has failed."""
+        """See MemberChange."""
         name, services = self._name, self._services
         with self._explaining(), DeferredSignals():
             services.admit(name, self._id)
@@ -134,7 +139,6 @@ class NewNode(ClusterChange):
             self._system.disks.disposable.add(name)
             self._describe()
             services.start(name)
-        self._await_port()
 
     def _describe(self) -> None:
         name, services, model = self._name, self._services, self._application.model
@@ -157,25 +161,31 @@ class NewNode(ClusterChange):
         services.baseline_states.pop(self._name, None)
         services.hints, self._application.model = hints, model
 
-    def _await_port(self) -> None:
+    def is_starting(self) -> bool:
+        """See Arrival. Raises InvalidTrial if it only listens where its driver does not look."""
         name, services = self._name, self._services
-        store = services.hints.driven.get(name)
-        port = store.port_of(name) if store and not store.host else None
-        starts = services.starts(name)
-
-        def is_over() -> bool:
-            ports = self._ports_of(name)
-            is_listening = port in ports if port else bool(ports) or not self._peers_ports
-            return is_listening or not services.running(name) or services.starts(name) > starts
-
-        with waiting_for(f"{name} to listen", services.start_timeout_s):
-            is_in_time = LIVE.wait_until(is_over, services.start_timeout_s, every_s=START_POLL_S)
+        if not services.running(name):
+            return False
         ports = self._ports_of(name)
-        if not is_in_time and ports and ports.isdisjoint(self._peers_ports):
-            raise InvalidTrial(
-                f'{name} listens on other ports than {self.peer}. Write Join("{name}", '
-                f"port={min(ports)}), if that is the one for clients"
-            )
+        store = services.hints.driven.get(name)
+        if store is None or store.host:  # the loopback's ports are not seen
+            return bool(self._peers_ports) and not ports
+        if store.port_of(name) in ports:
+            return False
+        if ports and ports.isdisjoint(self._peers_ports):
+            self._elsewhere_since = min(self._elsewhere_since, LIVE.now())
+            if LIVE.now() > self._elsewhere_since + OTHER_PORTS_S:
+                raise InvalidTrial(
+                    f'{name} listens on other ports than {self.peer}. Write Join("{name}", '
+                    f"port={min(ports)}), if that is the one for clients"
+                )
+        return True
+
+    def await_start(self) -> None:
+        """See Arrival."""
+        timeout_s = self._services.start_timeout_s
+        with waiting_for(f"{self._name} to listen", timeout_s):
+            LIVE.wait_until(lambda: not self.is_starting(), timeout_s, every_s=START_POLL_S)
 
     def _ports_of(self, node: str) -> set[int]:
         sidecars = self._host.require_attachment().sidecars
