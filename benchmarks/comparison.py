@@ -1,7 +1,7 @@
 """Write the table of real stores in docs/results/clusters.md. `make compare-stores` runs this.
 
 It reads the reports that tests/docker/init/test_known_stores.py keeps in straybit-out/stores.
-If one of them is missing or incomplete, the page stays as it is.
+If one is incomplete, or that of the drafted suite is missing, the page stays as it is.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from straybit.report.write import load_result
 ROOT = Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/results/clusters.md"
 REPORTS = ROOT / "straybit-out/stores"
-PARTS = ("drafted/journal.ndjson", "full-disk/journal.ndjson", "version.txt")
+PARTS = ("drafted/journal.ndjson", "version.txt")
 STORES = tomllib.loads((ROOT / "tests/docker/init/stores.toml").read_text())
 TABLE = re.compile(r"(?<=<!-- stores -->\n).*(?=<!-- /stores -->)", re.DOTALL)
 VERSION = re.compile(r"\d{4}-\d\d-\d\d|\d+(\.\d+)+")
@@ -42,6 +42,7 @@ COLUMNS = (
 )
 NO_VERDICT = Outcome.INVALID.words
 NOT_CHECKED = "not checked"
+NOT_RUN = "not run"
 NOT_REVIEWED = "not known"
 PROMISE_WORDS = {PromiseVerdict.HELD: "held", PromiseVerdict.BROKEN: "did not hold"}
 """The table avoids "broken", because a store may never have made the promise."""
@@ -177,16 +178,18 @@ def read_tests(folder: Path) -> dict[str, Measurement]:
     return tests
 
 
-def read_releases(folder: Path) -> str:
+def read_releases(reports: Iterable[Path]) -> str:
     """Return the release of straybit that wrote a store's reports, such as `0.8`."""
-    versions = (load_result(folder / report).straybit for report in ("drafted", "full-disk"))
+    versions = (load_result(report).straybit for report in reports)
     releases = {".".join(version.split(".")[:2]) for version in versions}
     return " and ".join(sorted(releases))
 
 
 def read_row(store: Mapping[str, str], folder: Path) -> list[str]:
     """Return the cells of one store, in the order of `COLUMNS`."""
-    tests = read_tests(folder / "drafted") | read_tests(folder / "full-disk")
+    reports = list(filter(Path.exists, [folder / "drafted", folder / "full-disk"]))
+    tests = {name: test for report in reports for name, test in read_tests(report).items()}
+    full_disk = tests.get("test_a_full_disk")
     version = VERSION.search((folder / "version.txt").read_text())
     if version is None:
         sys.exit(f"There is no version in {folder / 'version.txt'}.")
@@ -198,9 +201,9 @@ def read_row(store: Mapping[str, str], folder: Path) -> list[str]:
         describe_rot(tests),
         describe_failover(tests),
         describe_outage(tests["test_a_power_failure_loses_nothing"]),
-        describe_outage(tests["test_a_full_disk"]),
+        describe_outage(full_disk) if full_disk else NOT_RUN,
         describe_consistency(tests),
-        read_releases(folder),
+        read_releases(reports),
         store.get("current", NOT_REVIEWED),
     ]
 
