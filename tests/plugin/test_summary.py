@@ -6,7 +6,7 @@ import pytest
 
 SUITE = """
 import pytest
-from straybit import InvalidTrial, Kill
+from straybit import InvalidTrial, Kill, RollingRestart
 from straybit.targets.announce import announce
 from straybit_nodes.topology import Topology
 
@@ -59,6 +59,10 @@ def test_unproven(cluster):
 @pytest.mark.parametrize("straybit_clients", [None])
 def test_blind(cluster):
     kill(cluster)
+
+@pytest.mark.parametrize("straybit_clients", [None])
+def test_roll(cluster):
+    cluster.trial(RollingRestart("eu")).play()
 """
 
 
@@ -78,6 +82,11 @@ def test_a_pass_has_one_sentence(output):
     """Trials of the same fault share it."""
     sentence = r"The cluster recovered from the kill of gossip-2 in .* 2 times; the budget is 5 s\."
     assert re.search(rf"::test_twice\n  {sentence}\n    \d+ acknowledged", output)
+
+
+def test_a_roll_is_told_from_a_restart_of_all_nodes(output):
+    """The cluster was never down as a whole."""
+    assert "recovered from the restart of 3 nodes (one at a time) in " in output
 
 
 def test_a_failure_begins_with_the_fault_and_the_harm(output):

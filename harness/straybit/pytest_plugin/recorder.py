@@ -31,7 +31,7 @@ from straybit.pytest_plugin.reports import (
 )
 from straybit.pytest_plugin.termination import TerminationHandler
 from straybit.quoting.gate import quote_command
-from straybit.report.console.summary import LOG_WIDTH, RunSummary
+from straybit.report.console.summary import RunSummary
 from straybit.report.pytest_run import delete_old_logs
 from straybit.report.storm.spool import StormSpool, delete_spools
 from straybit.report.suite.items import message_of
@@ -217,7 +217,7 @@ class SuiteRecorder:
             terminal.write_line(
                 f"straybit: flips that were acknowledged but may not have been read: {self._unread}"
             )
-        width = self._config.get_terminal_writer().fullwidth if terminal.isatty else LOG_WIDTH
+        width = self._config.get_terminal_writer().fullwidth if terminal.isatty else None
         lines = list(self._summary.render(width=width, has_colours=terminal.hasmarkup))
         if lines:
             terminal.section("straybit")

@@ -1,4 +1,4 @@
-"""Explanations of the ids in a message. This module does no I/O."""
+"""Explanations of the ids and terms in a message. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -11,6 +11,9 @@ _NOTES = {
     ),
     re.compile(r"sbhot[0-9a-f]{8}"): (
         "(sbhot... is a key of the mixed workload, and v7 is the seventh value sent to it.)"
+    ),
+    re.compile(r"` in the description"): (
+        "(The description is the straybit.yaml beside your tests, or x-straybit in a compose file.)"
     ),
     re.compile(r"(?<![\w/])[1-3]/[^\s/]+/(?:up|down)/"): (
         "(A flip id reads FORMAT/CALLER:CALLEE/DIRECTION/WHAT TO CHANGE; up is towards the callee.)"

@@ -15,6 +15,7 @@ from straybit.quoting.complaints import Complaint
 from straybit.report.console.accounts import Account
 from straybit.report.console.failure import explain_error
 from straybit.report.console.status import Status
+from straybit.report.console.summary import RunSummary
 from straybit.report.console.table import Row, draw_table, row_of
 from straybit.report.storm.summary import describe_checks, judge_promises
 from straybit.report.suite.lanes import WriteCounts
@@ -63,6 +64,16 @@ def test_a_narrow_table_loses_no_word():
     lines = draw_table([row], width=60)
     assert max(map(len, lines)) <= 60
     assert set(" ".join(row).split()) <= set(" ".join(lines).split())
+
+
+def test_a_terminal_gets_whole_words():
+    """A log gets whole lines."""
+    summary = RunSummary(verbosity=0)
+    account = Account(faults="the kill of " + "node-1 " * 20, recovered_s=1)
+    summary.add(ReportedTest(test="a", accounts=(account,)), "passed")
+    assert max(map(len, summary.render(width=70))) <= 70
+    assert "\n".join(summary.render(width=70)).count("node-1") == 20
+    assert any(account.faults in line for line in summary.render(width=None))
 
 
 def test_a_broker_has_messages():

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import textwrap
+from collections.abc import Iterable, Iterator
 
 from straybit.quoting import gate
 from straybit.report.console.lines import describe_test
@@ -39,12 +40,23 @@ class RunSummary:
         self._notes += [gate.quote(f"Note: {note}.") for note in own_data]
         self._notes += notes_on_ids("\n".join([failure, *lines]))
 
-    def render(self, *, width: int = LOG_WIDTH, has_colours: bool = False) -> Iterator[str]:
-        """Yield the lines of the section."""
-        yield from self._lines
+    def render(self, *, width: int | None, has_colours: bool = False) -> Iterator[str]:
+        """Yield the lines of the section. A log has no `width`, so that it is easy to search."""
+        yield from _wrap(self._lines, width)
         if self._rows:
             yield ""
-            yield from draw_table(self._rows, width=width, has_colours=has_colours)
+            yield from draw_table(self._rows, width=width or LOG_WIDTH, has_colours=has_colours)
             yield ""
-            yield _LEGEND
-        yield from dict.fromkeys(self._notes)
+            yield from _wrap([_LEGEND], width)
+        yield from _wrap(dict.fromkeys(self._notes), width)
+
+
+def _wrap(lines: Iterable[str], width: int | None) -> Iterator[str]:
+    for line in lines:
+        if width is None:
+            yield line
+            continue
+        indent = line.removesuffix(line.lstrip())
+        yield from textwrap.wrap(
+            line, width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+        )

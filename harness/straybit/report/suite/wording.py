@@ -32,7 +32,9 @@ def name_faults(history: TrialHistory) -> str:
         if noun := _NOUNS.get(period.kind):
             alike = [other for other in periods if other.kind == period.kind]
             nodes = name_services(node for other in alike for node in other.services)
-            phrases.append(f"the {noun} of {nodes}{' in turn' if _took_turns(alike) else ''}")
+            phrases.append(
+                f"the {noun} of {nodes}{' (one at a time)' if _took_turns(alike) else ''}"
+            )
         else:
             phrases.append(period.description or period.name)
     phrases = list(dict.fromkeys(phrases or history.host_faults))

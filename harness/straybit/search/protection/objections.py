@@ -10,8 +10,9 @@ from dataclasses import dataclass, field
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.quoting import gate
 from straybit.quoting.complaints import SERVICE_LOGS, failed_checks_in
+from straybit.quoting.excerpts import remove_colours
 from straybit.search.protection.model import Objection
-from straybit.targets.compose.evidence.check_advice import phrases_in, without_colours
+from straybit.targets.compose.evidence.check_advice import phrases_in
 from straybit.targets.compose.network.traffic import sender_and_receiver
 
 REACTION_S = 2.0
@@ -25,7 +26,7 @@ def in_log_line(
 ) -> Objection | None:
     """Return a line as an objection, if it matches one of the `checks` or is a complaint."""
     named = [check for check, pattern in checks.items() if re.search(pattern, line)]
-    line = without_colours(line).strip()
+    line = remove_colours(line).strip()
     if not named and not SERVICE_LOGS.detect(line):
         return None
     named = named or sorted(failed_checks_in(line))

@@ -15,6 +15,7 @@ from straybit.chaos.disks import NodeDisks
 from straybit.chaos.errors import InvalidTrial
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH
+from straybit.quoting.excerpts import remove_colours, whole_words
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.layer import find_in_layer
 from straybit.targets.compose.disks.restart_check import RestartCheck
@@ -197,7 +198,9 @@ class ContainerDisks(NodeDisks):
             patterns = [pattern for pattern in candidates if not any(map(pattern.search, usual))]
             for _, line in new:
                 if any(pattern.search(line) for pattern in patterns):
-                    return f'{name} logged "{gate.mask(line)[-MAX_BRIEF_LENGTH:].strip()}"'
+                    text = gate.mask(remove_colours(line)).strip()
+                    end = whole_words(text, max(0, len(text) - MAX_BRIEF_LENGTH), len(text))
+                    return f'{name} logged "{end}"'
             for exit in self._host.exits():
                 if exit.service == name and exit.t >= since:
                     return f"{name} exited"

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 from straybit.quoting import gate
 from straybit.quoting.complaints import SERVICE_LOGS, Complaint, mentions_damage, names_a_check
+from straybit.quoting.excerpts import remove_colours, whole_words
 
 DISK_CHECK = "disk-checksum"
 """The name to suggest for the check of a file."""
@@ -74,7 +75,7 @@ def suggest_pattern(
 
 def reports_damage(line: str) -> bool:
     """Return whether a line says that a check failed, or complains about damage."""
-    plain = without_colours(line)
+    plain = remove_colours(line)
     is_complaint = SERVICE_LOGS.detect(plain) is not None
     return names_a_check(_without_codes(line)) or (is_complaint and mentions_damage(plain))
 
@@ -98,18 +99,13 @@ def _without_codes(line: str) -> str:
 
 def _excerpt(line: str) -> str:
     """Shorten a line around its main phrase, which comes late in a log of JSON."""
-    plain = without_colours(line).strip()
+    plain = remove_colours(line).strip()
     phrase = max(_candidates_in(line), key=_weight, default="")
     position = plain.find(phrase)
     if position + len(phrase) <= MAX_LINE_LENGTH:
-        return plain[:MAX_LINE_LENGTH]
+        return whole_words(plain, 0, MAX_LINE_LENGTH)
     start = max(0, position - MAX_LINE_LENGTH // 3)
-    return f"...{plain[start : start + MAX_LINE_LENGTH]}"
-
-
-def without_colours(line: str) -> str:
-    """Return a log line without the codes that colour it in a terminal."""
-    return _COLOUR.sub("", line)
+    return whole_words(plain, start, start + MAX_LINE_LENGTH)
 
 
 def main_phrase(line: str) -> str:

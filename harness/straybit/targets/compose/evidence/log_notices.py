@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from straybit.chaos.errors import TargetError
 from straybit.quoting.complaints import SERVICE_LOGS, Complaint, KnownComplaints
+from straybit.quoting.excerpts import remove_colours
 from straybit.target import Notice
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.evidence.check_advice import without_colours
 
 
 class LogNotices:
@@ -73,6 +73,6 @@ def _as_notice(complaint: Complaint, check: str, *, is_single: bool = False) -> 
         by=check,
         service=complaint.service,
         at=complaint.at,
-        about=replace(complaint, words=without_colours(complaint.words)).brief,
+        about=replace(complaint, words=remove_colours(complaint.words)).brief,
         is_single=is_single,
     )
