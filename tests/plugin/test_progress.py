@@ -37,7 +37,7 @@ def run_in_terminal(folder, *options, ci="", answer=""):
     shown = b""
     with subprocess.Popen(command, cwd=folder, env=env, stdout=theirs, stderr=theirs):
         os.close(theirs)
-        while b"of up to 900 s" not in shown:
+        while b"of at most 900 s" not in shown:
             shown += os.read(ours, 4096)
         (folder / "seen").write_text(answer)
         with suppress(OSError):  # how Linux reports the end

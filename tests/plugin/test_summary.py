@@ -112,7 +112,7 @@ def test_no_outcome_is_named(output):
     "row",
     [
         r"passed +twice +Kill +intact +[\d.]+ m?s +[\d.]+ m?s",
-        r"failed +loss +Kill +1 lost +damage stays +[\d.]+ m?s",
+        r"failed +loss +Kill +1 lost +data not restored +[\d.]+ m?s",
         r"error +unproven +Kill +no verdict +- .*",
         r"passed +blind\[None] +Kill +not checked +[\d.]+ m?s +-",
     ],

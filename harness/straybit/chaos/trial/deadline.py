@@ -9,7 +9,6 @@ from straybit.chaos.checkers.load import time_left_s
 from straybit.chaos.history.records import MachineLoad
 from straybit.chaos.steady import await_no_problems
 from straybit.target import Time, Watch
-from straybit.waiting import waiting_for
 
 
 class Deadline:
@@ -61,8 +60,7 @@ class Deadline:
         Return the remaining problems.
         """
         while True:
-            with waiting_for("the cluster to be healthy", self._timeout_s):
-                problems = await_no_problems(probe, self._clock, self.left_s(), give_up=give_up)
+            problems = await_no_problems(probe, self._clock, self.left_s(), give_up=give_up)
             if not problems or give_up() or self.has_passed():
                 return problems
 

@@ -17,6 +17,7 @@ from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
 from straybit.target import Backend, Exit
+from straybit.waiting import waiting_for
 from straybit_faults.client import ProxyError
 
 RECENT_S = 0.5
@@ -86,7 +87,8 @@ class LateHarmWatch:
         )
         with subject.backend.watch_host() as host:
             new_deadline = partial(Deadline.under, host, subject.clock, timeout_s)
-            problems = _await_working(observer, new_deadline, give_up=new_exits)
+            with waiting_for("proof that the cluster still works", timeout_s):
+                problems = _await_working(observer, new_deadline, give_up=new_exits)
         if problems and host.excuse and subject.traits.collapses_under_load:
             return None
 

@@ -136,5 +136,5 @@ def _name_recovery(recovered_s: float | None, findings: TrialFindings) -> str:
     if any(rot.refusal for rot in findings.rots):
         return "not repaired"
     if findings.stays_broken:
-        return "damage stays" if findings.is_sticky else "incomplete"
+        return "data not restored" if findings.is_sticky else "incomplete"
     return "not timed" if recovered_s is None else ""

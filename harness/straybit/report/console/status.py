@@ -40,7 +40,7 @@ class Status:
             return f"{self.waited_s:.0f} s so far"
         if self.waited_s > limit_s:  # a busy machine gets longer, and a last read has to end
             return f"{self.waited_s:.0f} s, planned {limit_s:.0f} s"
-        return f"{self.waited_s:.0f} of up to {limit_s:.0f} s"
+        return f"{self.waited_s:.0f} s of at most {limit_s:.0f} s"
 
     def __str__(self) -> str:
         return f"{self._text}: {self._time}"
@@ -54,11 +54,15 @@ class Status:
 
 
 def describe_activity(trials: Trials) -> str:
-    """Name the faults that the running trial has applied so far."""
+    """Name the faults of the running trial that are active, or else those that ended last."""
     trial = trials.running
     if trial is None or not trial.history.periods:
         return ""
-    return name_faults(trial.history).removeprefix("the ")
+    periods = trial.history.periods
+    last_start = max(period.began for period in periods)
+    active = [period for period in periods if period.ended is None]
+    latest = active or [one for one in periods if (one.ended or 0.0) >= last_start]
+    return name_faults(replace(trial.history, faults=latest, side_faults=[])).removeprefix("the ")
 
 
 def describe_start(storm: StormRecord) -> str:
