@@ -20,7 +20,7 @@ from straybit.chaos.workload.s3_clients import S3Route
 from straybit.chaos.workload.stores.broker import ChecksumError
 from straybit.chaos.workload.stores.s3_errors import require_success
 from straybit.chaos.workload.unique_values import UniqueValues
-from straybit.chaos.workload.values import PADDING_BYTES, body_of, value_of
+from straybit.chaos.workload.values import PADDING_BYTES, body_of, text_of, value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit_faults.disk.protocol import Needle
 from straybit_faults.flip import FlipIdError
@@ -125,6 +125,8 @@ def workload_data(written: Sequence[UniqueValues]) -> StoredData:
             data.needles.append(Needle(value, len(value) + _FIRST_DIGIT_OF_NUMBER))
             if has_objects:
                 data.needles += needles_in(body_of(key).removeprefix(value), None)
+        if isinstance(unique, UniqueKeys) and unique.store.takes_long_values and not has_objects:
+            data.needles += _needles_in_padding(keys[:MAX_IDS])
         batches = [[key] for key in keys] if has_objects else [keys]
         for node in unique.layout.readers:
             for batch in batches:
@@ -132,6 +134,14 @@ def workload_data(written: Sequence[UniqueValues]) -> StoredData:
                 body = body_of(batch[0]) if has_objects else None
                 data.readers.append(DataReader(node, compare, body))
     return data
+
+
+def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
+    """Ids resemble each other, so LZ4 and Snappy shorten them. Random padding stays as it is."""
+    for key in keys:
+        padding = text_of(key).removeprefix(value_of(key))
+        if len(padding) >= PIECE_BYTES:
+            yield needles_in(padding, len(padding) // 2)[0]
 
 
 def why_unreadable(written: Sequence[UniqueValues], node: str) -> str:

@@ -44,6 +44,16 @@ def test_a_node_that_missed_the_objects_of_one_size_gets_another(missed):
     assert b"".join(data[-1:] for data in needles if data.startswith(b"sbdata")) == b"258013467"
 
 
+def test_the_padding_is_searched_after_the_ids():
+    """A store that compresses its files may have no whole id in them."""
+    client = MemoryClient()
+    keys = keys_in({"db": client}, takes_long_values=True)
+    seed(keys, 5)
+    first, *_, last = workload_data([keys]).needles
+    assert first.data.startswith(b"sbdata")
+    assert any(last.data in value[len(first.data) :] for value in client.values.values())
+
+
 class Shard:
     def __init__(self, values, last_digits):
         self.values = values
