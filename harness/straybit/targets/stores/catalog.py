@@ -14,12 +14,14 @@ from straybit.targets.stores.driver import Driver
 
 _MODULES = {
     "consul": "consul",
+    "elasticsearch": "elasticsearch",
     "etcd": "etcd",
     "kafka": "kafka",
     "mariadb": "mysql",
     "mongodb": "mongodb",
     "mysql": "mysql",
     "nats": "nats",
+    "opensearch": "elasticsearch",
     "postgres": "postgres",
     "postgresql": "postgres",
     "rabbitmq": "rabbitmq",
