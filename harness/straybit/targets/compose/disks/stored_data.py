@@ -137,7 +137,7 @@ def workload_data(written: Sequence[UniqueValues]) -> StoredData:
 
 
 def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
-    """Ids resemble each other, so LZ4 and Snappy shorten them. Random padding stays as it is."""
+    """Ids resemble each other, so LZ4 shortens them. Random padding stays as it is."""
     for key in keys:
         padding = text_of(key).removeprefix(value_of(key))
         if len(padding) >= PIECE_BYTES:
