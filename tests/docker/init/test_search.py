@@ -10,7 +10,7 @@ from straybit import Compose
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 
-from .drafting import PASSWORD, POWER, prepare, run_suite
+from .drafting import PASSWORD, POWER, WRITE, prepare, run_suite, with_images
 from .test_drivers import VALUE, assert_conditions
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
@@ -84,6 +84,24 @@ def test_a_node_reads_only_its_own_copy(project):
                 driver.require_health()
 
     assert index not in project.run(f"docker compose exec -T {leader} {curl}/_cat/indices")
+
+
+def test_tls_rejects_a_changed_write(project, tmp_path):
+    """test_known_stores.py has the same cluster without the security plugin, which fails."""
+    text = prepare(project, "opensearch").replace("store:opensearch", "store:opensearch2")
+    password = f"  OPENSEARCH_INITIAL_ADMIN_PASSWORD: {PASSWORD}\n"
+    project.start(with_images(re.sub(r"(  DISABLE_.*\n)+", password, text)))
+    print(project.init())
+    output, verdicts = run_suite(project, tmp_path / "report", "-k", WRITE)
+    assert verdicts[WRITE].startswith("passed"), output
+
+
+def test_a_missing_password_is_named_as_the_cause(project):
+    """Without it, the image exits."""
+    settings = {"discovery.type": "single-node"}
+    project.write({"search": {"image": "straybit-store:opensearch2", "environment": settings}})
+    output = project.run("straybit init --file compose.yaml", exit_codes=[2])
+    assert "OPENSEARCH_INITIAL_ADMIN_PASSWORD" in output
 
 
 def test_a_node_without_its_peers_is_named_as_the_cause(project):

@@ -174,7 +174,7 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
         self._has_index = True
 
     def _indices(self) -> _Json:
-        return self._ask("GET", "_settings?flat_settings")
+        return self._ask("GET", "_settings?flat_settings&expand_wildcards=open,hidden")
 
     def _wanted_settings(self, indices: _Json) -> IndexSettings:
         nodes = self._ask("GET", "_nodes/_all/process").get("nodes", {})
@@ -228,8 +228,16 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
             raise OSError(f"the state of its cluster lacks {error}") from None
 
     def require_login(self) -> None:
-        """See Driver."""
-        self._state()
+        """See Driver. OpenSearch knows its users only once the cluster has formed."""
+        try:
+            self._state()
+        except OSError as error:
+            if "Security not initialized" not in str(error):
+                raise
+            raise FollowerError(
+                "its security plugin is not initialized. That needs an elected cluster manager, "
+                "and the demo configuration or a run of securityadmin.sh"
+            ) from None
 
     def require_leader(self) -> None:
         """See Connection. Until there is an index, that is the elected master."""

@@ -15,7 +15,7 @@ from straybit.targets.stores.settings import Count, StoreSettings
 _DURABILITY = "index.translog.durability"
 _REPLICAS = "index.number_of_replicas"
 _AUTO_REPLICAS = "index.auto_expand_replicas"
-_IGNORED_PREFIXES = (".", "straybit_")
+_IGNORED_PREFIXES = (".", "top_queries-", "security-auditlog-", "straybit_")
 """Those of the server's own indices, and of what earlier runs have left."""
 _DATA_STREAM_PREFIX = ".ds-"
 
