@@ -104,12 +104,15 @@ def test_a_missing_password_is_named_as_the_cause(project):
     assert "OPENSEARCH_INITIAL_ADMIN_PASSWORD" in output
 
 
-def test_a_node_without_its_peers_is_named_as_the_cause(project):
-    """It answers on its port, but waits for an election."""
+@pytest.mark.parametrize("image", ["opensearch", "opensearch2"])
+def test_a_node_without_its_peers_is_named_as_the_cause(project, image):
+    """With the security plugin, the first attempts fail for the lack of TLS, which is no cause."""
     settings = {
         "node.name": "search",
         "discovery.seed_hosts": "127.0.0.1",
         "cluster.initial_cluster_manager_nodes": "search,second,third",
+        "OPENSEARCH_INITIAL_ADMIN_PASSWORD": PASSWORD,
     }
-    project.write({"search": {"image": "straybit-store:opensearch", "environment": settings}})
-    assert "it knows no elected master" in project.init()
+    project.write({"search": {"image": f"straybit-store:{image}", "environment": settings}})
+    output = project.init()
+    assert re.search("elected (master|cluster manager)", output), output

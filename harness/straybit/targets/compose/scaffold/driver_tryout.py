@@ -33,7 +33,7 @@ from straybit.targets.compose.scaffold.logins import (
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
 from straybit.targets.compose.scaffold.seen import TriedStore
 from straybit.targets.compose.session import Say
-from straybit.targets.stores.driver import LoginError, UnsupportedServerError
+from straybit.targets.stores.driver import FollowerError, LoginError, UnsupportedServerError
 from straybit.targets.stores.settings import StoreSettings
 
 _Named = tuple[str, StoreSettings]
@@ -190,6 +190,7 @@ class DriverTryout:
                 driven.explain_login(errors),
                 is_rejected=any(isinstance(one, LoginError) for one in reasons),
                 is_unsupported=any(isinstance(one, UnsupportedServerError) for one in reasons),
+                is_forming=any(isinstance(one, FollowerError) for one in reasons),
             )
             return tried, None
         return TriedStore(driven.settings), self._cleanup.enter_context(closing(driven))
@@ -227,9 +228,9 @@ class DriverTryout:
         return ""
 
 
-def _vagueness(tried: TriedStore) -> tuple[bool, bool]:
+def _vagueness(tried: TriedStore) -> tuple[bool, ...]:
     """A server that has answered tells the user more than a port that has not."""
-    return not tried.is_rejected, not tried.is_unsupported
+    return not tried.is_rejected, not tried.is_unsupported, not tried.is_forming
 
 
 def _failover_ports(

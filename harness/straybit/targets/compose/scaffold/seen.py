@@ -53,6 +53,8 @@ class TriedStore:
     """Whether a server needs something that the driver lacks."""
     why_no_copy_test: str = ""
     """What its running nodes have against a test of a full copy."""
+    is_forming: bool = False
+    """Whether a server has answered that its cluster is not ready."""
 
 
 @dataclass(frozen=True)

@@ -25,6 +25,8 @@ from straybit.targets.stores.catalog import KINDS
         ("redis-sentinel *:26379 [sentinel]", "redis", "sentinels", "26379"),
         ("/usr/lib/postgresql/15/bin/postgres -D /data", "postgres", "servers", None),
         ("mongod --replSet rs0 --port 27018", "mongo", "members", "27018"),
+        ("java -Dx org.opensearch.bootstrap.OpenSearch -Ehttp.port=1", "opensearch", "nodes", "1"),
+        ("java -m x/org.elasticsearch.bootstrap.Elasticsearch", "elasticsearch", "nodes", None),
         ("/usr/local/bin/etcd", "etcd", "members", None),
         ("minio server --console-address :9001 /data", "minio", "servers", "9000"),
         ("/garage -c /etc/other.toml server", "garage", "nodes", None),
