@@ -1,7 +1,5 @@
 """`outrun_log` finds a snapshot that lacks writes, and passes only with a receipt."""
 
-from contextlib import suppress
-
 import pytest
 
 from straybit import InvalidTrial, Isolate, Kill, Pause, Step, TrialFailed
@@ -215,15 +213,22 @@ def test_a_limit_names_the_threshold_to_lower(simulated, db, limit):
 
 
 def test_an_endless_log_has_no_verdict(simulated, db):
-    """That holds even if the test catches the error."""
+    """The store gives the reason."""
 
     def refuse(_):
         raise EndlessLogError("it has a slot")
 
     db.trim = refuse
     with pytest.raises(InvalidTrial, match="cannot be outrun: it has a slot"):
-        with simulated.trial(Kill(AWAY)) as trial, suppress(InvalidTrial):
-            trial.outrun_log()
+        outrun(simulated)
+
+
+def test_a_limit_hides_no_harm(simulated, db):
+    """The trial runs to its end."""
+    db.size = 10**9
+    db.trim = lambda _: db.data[OTHER].popitem()
+    with pytest.raises(TrialFailed, match="missing on gossip-2"):
+        outrun(simulated, max_megabytes=0.1)
 
 
 def test_a_store_without_its_leader_cannot_be_outrun(simulated, db):
@@ -259,3 +264,14 @@ def test_a_store_that_cannot_tell_is_an_error(simulated, db):
     db.store.log = None
     with pytest.raises(UnsupportedError, match=r"cannot tell whether a node of db .* Redis"):
         outrun(simulated)
+
+
+def test_a_follower_neither_leads_nor_is_away(simulated, db, monkeypatch):
+    """Without one, that is an error."""
+    monkeypatch.setattr(type(simulated._site), "store_with_leader", lambda *_: db.store)
+    db.leader = AWAY
+    assert simulated.follower() == OTHER
+    with simulated.trial(Kill(OTHER)):
+        assert simulated.follower() == LEADER
+        with pytest.raises(UnsupportedError, match="db has no follower"):
+            simulated.follower(AWAY)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..init.drafting import COPY, assert_verdicts, draft_suite, prepare, run_suite
+from ..init.drafting import COPY, assert_verdicts, draft_suite, prepare, run_suite, with_images
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
 
@@ -118,6 +118,18 @@ def test_messages_in_flight_do_not_save_a_member(project, store):
     assert_verdicts(verdicts, all_copied(["Pause", "Isolate"]), output)
 
 
+def test_a_newer_etcd_has_its_receipt_in_json(project):
+    """The leader is the one that falls behind."""
+    text = prepare(project, "etcd").replace(*SHORT_LOGS["etcd"])
+    project.compose_file.write_text(with_images(text.replace("store:etcd", "store:etcd35")))
+    project.init()
+    project.tests.write_text(project.tests.read_text().replace("follower(", "leader("))
+
+    output, verdicts = run_suite(project, project.folder / "report", "-k", COPY)
+
+    assert_verdicts(verdicts, {COPY: COPIED}, output)
+
+
 def test_a_standby_without_a_slot_cannot_catch_up(project):
     """The failure quotes the standby, and names the setting."""
     assert "No test of a full copy" in draft(project, "postgres")
@@ -129,7 +141,7 @@ def test_a_standby_without_a_slot_cannot_catch_up(project):
 
 
 def test_a_slot_keeps_the_log_up_to_its_limit(project):
-    """The standby catches up, or the next test could not begin."""
+    """Until then, the standby catches up from that log."""
     draft(project, "postgres", " -R ", " -R -C -S spare ")
 
     output, verdicts = run_faults(project, ["Pause"], POSTGRES_TESTS)
@@ -152,7 +164,8 @@ def test_a_standby_that_takes_a_new_backup_passes(project):
 def test_a_users_own_standby_is_not_put_at_risk(project):
     """Nothing could repair it."""
     draft_suite(project, "postgres", is_running=True)
+    project.tests.write_text(f"{HEAD}\n\ntest_kill = outrun\n")
 
-    output, _ = run_faults(project, ["Pause"])
+    output = project.run("pytest chaos-tests", exit_codes=[1])
 
     assert "may leave standby behind for good" in output

@@ -15,6 +15,8 @@ from straybit.chaos.history.records import TrialHistory
 
 def doubts_about_copies(history: TrialHistory) -> Iterator[str]:
     """Yield each reason why the absence of harm says nothing about a full copy."""
+    if history.why_not_outrun:
+        yield history.why_not_outrun
     for copy in history.full_copies:
         if copy.receipt is None:
             yield (

@@ -178,7 +178,7 @@ def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collecti
 def choose_retry(findings: TrialFindings) -> Retry:
     """Return whether an invalid trial may be tried again."""
     history = findings.history
-    if findings.crashed or history.limits_reached:
+    if findings.crashed or history.limits_reached or history.why_not_outrun:
         return Retry.NEVER
     if has_stalled(history) or history.clock_jump:
         did_badly = findings.is_harm_proven or findings.recovery.problems or findings.clients.hung

@@ -311,6 +311,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     rot: list[RotHistory] = []
     full_copies: list[FullCopy] = []
     """The nodes that `outrun_log` has left behind."""
+    why_not_outrun: str = ""
+    """Why it gave up, with advice in further lines."""
     probes: list[ProbeRound] = []
     states: list[StateReading] = []
     sent_on: tuple[SentOn, ...] = ()

@@ -9,7 +9,6 @@ from contextlib import suppress
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.history.full_copy import FullCopy
 from straybit.chaos.history.operations import StoreLayout
-from straybit.chaos.history.records import Doubt
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.workload.once.outrun import Outrun
 from straybit.chaos.workload.once.workload import WriteOnce
@@ -48,9 +47,8 @@ def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) ->
         for outrun in outruns:
             with waiting_for(f"{', '.join(outrun.away)} to fall behind the log", within_s):
                 history.full_copies += outrun.run(deadline.has_passed, patience_s=patience_s)
-    except InvalidTrial as error:
-        history.doubts.append(Doubt(error.reason))  # in case that the test catches it
-        raise
+    except InvalidTrial as error:  # the trial goes on, since it may still find harm
+        history.why_not_outrun = error.explanation
     finally:
         workloads.rests_from = math.inf
 

@@ -260,8 +260,8 @@ class Trial(Phases):
     ) -> None:
         """Write until the nodes that are away can only catch up from a full copy.
 
-        Call this inside the `with` block. The trial has no verdict unless each reports that copy.
-        Raises InvalidTrial at either limit, and UnsupportedError if no suitable node is away.
+        Call this inside the `with` block. Raises UnsupportedError if no suitable node is away.
+        A harmless trial has no verdict if a limit is reached, or a node reports no such copy.
         """
         self._require_workload("outrun_log")
         self._driver.finish_plan()
