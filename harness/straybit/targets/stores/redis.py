@@ -59,6 +59,9 @@ class _SocketConnection(redis.Connection):
     def _connect(self) -> socket.socket:
         return self._open_socket()
 
+    def _error_message(self, exception: BaseException) -> str:
+        return str(exception)  # redis-py would add its default address
+
 
 class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and refuses writes."""
