@@ -229,6 +229,8 @@ class TrialFindings:
 
     def describe_problems(self) -> str:
         """Return the first few reasons why the system has not recovered, as one line."""
+        if self.history.halt:  # the others follow from that
+            return self.history.halt.reason
         return "; ".join(self.recovery.problems[:MAX_PROBLEMS_SHOWN])
 
     # -- all together ------------------------------------------------------------------------------
