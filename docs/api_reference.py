@@ -10,6 +10,7 @@ SECTIONS = {
     "Trials": "Trial Step Storm StormTrial TrialFailed CommandError InvalidTrial",
     "Faults on links": "BitFlip FaultyBalancer Isolate Split OneWayCut PacketLoss Toxic Flip",
     "Faults of hosts": "Kill Pause Restart BitRot PowerLoss EmptyDisk FullDisk SlowDisk WrongClock",
+    "Maintenance": "RollingRestart Join Retire",
     "Targets": "Compose target.Target target.Host target.System target.Answer",
     "Scenarios and campaigns": "scenario Run stepped",
     "Testing wires and targets": "testing.check_wire testing.read_messages testing.check_target",
@@ -18,7 +19,7 @@ SECTIONS = {
 MEMBERS = {
     "Cluster": ("",),
     "Partition": ("",),
-    "Trial": ("expect_", "outrun_log", "watch", "wait_delivered"),
+    "Trial": ("expect_", "join", "outrun_log", "retire", "watch", "wait_delivered"),
     "target.Target": ("",),
     "target.Host": ("run", "link", "port", "s3", "group"),
     "target.System": ("",),

@@ -162,7 +162,9 @@ def interrupt(file, step, number, *, kills_guardian=False):
     assert done.returncode in (-number, 128 + number, pytest.ExitCode.INTERRUPTED), done.stdout
 
 
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT, signal.SIGTERM], ids=repr)
+@pytest.mark.parametrize(
+    "number", [signal.SIGKILL, signal.SIGINT, signal.SIGTERM], ids=lambda one: one.name
+)
 @pytest.mark.parametrize("step", STEPS)
 def test_an_interrupted_upgrade_leaves_nothing(running, project, step, number):  # noqa: F811
     """The fixtures check the volumes, the mounts and the devices."""

@@ -78,7 +78,7 @@ def test_a_node_catches_up_from_a_full_copy{suffix}(cluster):
 STORM_TEST = """
 def test_a_storm_does_no_harm{suffix}(cluster):
     # This has time for a few faults. At night, add --straybit-storm=10m --straybit-seed=random
-    with cluster.trial(Storm(seconds=30, nodes={nodes}{also})):
+    with cluster.trial(Storm(seconds=45, nodes={nodes}{also})):
         pass  # after each round of faults, the cluster must recover in time, with all its data
 """
 LINEARIZABLE = "trial.expect_linearizable()  # {store} promises this"
