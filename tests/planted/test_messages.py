@@ -5,9 +5,12 @@ import pytest
 
 from straybit import BitRot, InvalidTrial, Kill, Step, Storm, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data, record_data
+from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.checkers.risks import find_risks
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.rot import ReadResult, RotRead
 
 from .broker import BareQueue, Broker, Log, Queue, RefusedFile, RejectedFile
 from .memory import NODES, replicas, store_of, with_stores
@@ -262,6 +265,22 @@ def test_the_other_nodes_have_the_budget_to_take_over(broker):
             return super().receive(topic)
 
     assert rot(broker, Electing, RefusedFile, elect).record.outcome == "DETECTED"
+
+
+@pytest.mark.parametrize(
+    ("result", "risks"),
+    [(ReadResult.MISSING, ["lost writes"]), (ReadResult.WRONG, ["lost writes", "wrong data"])],
+)
+def test_a_message_that_bit_rot_drops_is_no_wrong_data(broker, result, risks):
+    """A test that accepts the loss must still fail on a changed message."""
+
+    class Dropped(RejectedFile):
+        def read(self):
+            return [RotRead(self.node, result)]
+
+    with pytest.raises(TrialFailed):
+        rot(broker, Log, Dropped, broker.copies["gossip-1"].popitem)
+    assert find_risks(TrialFindings(broker.cluster._trials.made[-1].history)) == risks
 
 
 def test_a_single_node_may_refuse_to_start(broker):

@@ -26,7 +26,11 @@ def _to_data(findings: TrialFindings) -> Iterator[Risk]:
         yield Risk.LOST_OLD_DATA if damage.is_missing else Risk.WRONG_DATA
     clients = findings.clients
     has_wrong_answer = clients.misled or clients.stored or clients.after_aftershock
-    if has_wrong_answer or findings.rot_harm or findings.history.sent_on:
+    # A workload's checker has already named the kind of its own losses.
+    has_rotten_answer = any(
+        rot.has_changed_data or (rot.harm and not findings.has_lost_writes) for rot in findings.rots
+    )
+    if has_wrong_answer or has_rotten_answer or findings.history.sent_on:
         yield Risk.WRONG_DATA
     if findings.reached:
         yield Risk.SPREAD

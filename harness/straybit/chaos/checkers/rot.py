@@ -74,6 +74,12 @@ class RotFindings:
         """A line for each piece of wrong data, worst first."""
         return [*self.reached.values(), *self.wrong]
 
+    @property
+    def has_changed_data(self) -> bool:
+        """Whether some of that harm is a changed value, and not only a missing one."""
+        reads = (read for one in self.rot.rounds for read in one.reads_with(ReadResult.MISSING))
+        return not set(self.harm).issubset(map(str, reads))
+
     # -- detection and repair ----------------------------------------------------------------------
 
     @cached_property
