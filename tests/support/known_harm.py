@@ -23,6 +23,7 @@ FAILOVER = KnownHarm((MISSING, OVERWRITE_LOST, DELETE_LOST))
 """Replication is asynchronous, so a new leader lacks the last writes of the old one."""
 KNOWN_HARM = {
     "sentinel": FAILOVER,
+    "patroni": FAILOVER,
     "valkey-cluster": FAILOVER,
     # These two lose only keys that are written again; see docs/results/storms.md.
     "minio": KnownHarm((OVERWRITE_LOST, DELETE_LOST)),

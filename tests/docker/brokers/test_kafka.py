@@ -1,4 +1,4 @@
-"""Kafka, with `straybit init` and the suite that it drafts."""
+"""Other settings and faults of Kafka. init/test_known_stores.py runs its whole draft."""
 
 import re
 import sys
@@ -7,14 +7,13 @@ import pytest
 import trustme
 from cryptography.hazmat.primitives import serialization
 
+from straybit.report.write import load_result
+
 from ..init.drafting import (
     FAILOVER,
     KILL,
     POWER,
     ROOT,
-    ROT,
-    STORM,
-    WRITE,
     assert_verdicts,
     draft_suite,
     run_suite,
@@ -22,8 +21,6 @@ from ..init.drafting import (
 )
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
-
-FLIP = "test_a_flipped_bit_does_no_harm"
 
 
 def expect(project, patterns):
@@ -46,24 +43,6 @@ def write_keystore(folder):
     (folder / "server.pem").write_bytes(key + issued.cert_chain_pems[0].bytes())
 
 
-def test_the_draft_needs_no_edits(project):
-    """Followers check the CRC of new messages. Clients check old ones, as does an unclean start."""
-    draft_suite(project, "kafka", is_running=False)
-    verdicts = {
-        KILL: "passed",
-        FAILOVER: "passed",
-        ROT: "passed .*detected by .*(client:checksum|record-crc)",
-        POWER: "failed .*acknowledged messages are missing",
-        STORM: "passed",
-        FLIP: "passed .*detected by record-crc",
-        WRITE: "passed .*detected by record-crc",
-    }
-    output = expect(project, verdicts)
-    assert "are in the copies of a, b, c" in output
-    assert re.search("To prevent it: .*`flush.messages=1`", output)
-    assert "warnings summary" not in output
-
-
 def test_the_settings_decide_what_is_lost(project):
     """Each of these two tests has the other verdict with the settings of the draft."""
     draft_suite(project, "kafka", is_running=False)
@@ -74,6 +53,8 @@ def test_the_settings_decide_what_is_lost(project):
     project.edit("acks: 1  #", "acks: all  #")
     project.edit("flush_messages: default", "flush_messages: 1")
     expect(project, {POWER: "passed"})
+    (test,) = load_result(project.folder / "report").tests
+    assert "are in the copies of a, b, c" in test.data[-1].summary
 
 
 def test_zookeeper_and_a_listener_for_localhost(project):

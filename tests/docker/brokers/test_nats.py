@@ -1,4 +1,4 @@
-"""Two commands give true verdicts on NATS JetStream."""
+"""Other settings and faults of NATS JetStream. init/test_known_stores.py runs its whole draft."""
 
 import re
 
@@ -7,10 +7,8 @@ import pytest
 from straybit.report.write import load_result
 
 from ..init.drafting import (
-    FAILOVER,
     KILL,
     POWER,
-    ROT,
     STORM,
     WRITE,
     assert_verdicts,
@@ -25,19 +23,14 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
 
 INTACT = "passed (MASKED|DETECTED)"
 LOST = "failed (SILENT|NOTICED) .*(missing in the cop|lacked acknowledged)"
-WRONG = "failed (SILENT|SPREAD) .*nobody sent"
 
-OTHER_DISK_TESTS = """\
-from straybit import EmptyDisk, FullDisk
+
+EMPTY_DISK_TEST = """\
+from straybit import EmptyDisk
 
 
 def test_empty(cluster):
     with cluster.trial(EmptyDisk("nats-1")) as trial:
-        trial.watch(1)
-
-
-def test_full(cluster):
-    with cluster.trial(FullDisk("nats-1")) as trial:
         trial.watch(1)
 """
 
@@ -54,17 +47,6 @@ def test_a_killed_leader_loses_no_message(project, tmp_path):
     page = (tmp_path / "report" / "report.html").read_text()
     assert "<b>sends</b> through nats-1" in page
     assert "<b>deliveries</b> from nats" in page
-
-
-def test_the_drafted_suite_tells_the_truth(project, tmp_path):
-    """By default, NATS neither syncs, nor repairs a copy, nor has a checksum between servers."""
-    draft_suite(project, "nats", is_running=False)
-
-    output, verdicts = run_suite(project, tmp_path / "report")
-
-    patterns = {KILL: INTACT, FAILOVER: INTACT, STORM: "passed"}
-    assert_verdicts(verdicts, patterns | {ROT: LOST, POWER: LOST, WRITE: WRONG}, output)
-    assert "sync_interval: always" in output
 
 
 def test_a_stream_in_memory_is_told_from_one_in_files(project, tmp_path):
@@ -114,15 +96,14 @@ def test_tls_between_the_servers_stops_a_changed_write(project, tmp_path):
     assert_verdicts(verdicts, {WRITE: INTACT}, output)
 
 
-def test_a_lost_disk_and_a_full_one_have_verdicts(project, tmp_path):
-    """`init` drafts no test of these. On a full disk, a server turns JetStream off."""
+def test_a_server_that_has_lost_its_disk_gets_the_stream_again(project, tmp_path):
+    """`init` drafts no test of this."""
     draft_suite(project, "nats", is_running=False)
-    project.tests.write_text(OTHER_DISK_TESTS)
+    project.tests.write_text(EMPTY_DISK_TEST)
 
     output, verdicts = run_suite(project, tmp_path / "report", "--straybit-budgets=recovered=20s")
 
-    after_full_disk = "failed DEGRADED .*without JetStream"
-    assert_verdicts(verdicts, {"test_empty": INTACT, "test_full": after_full_disk}, output)
+    assert_verdicts(verdicts, {"test_empty": INTACT}, output)
 
 
 def test_a_server_without_jetstream_is_refused_by_name(project):

@@ -1,4 +1,4 @@
-"""Two commands give true verdicts on RabbitMQ."""
+"""Other settings and faults of RabbitMQ. init/test_known_stores.py runs its whole draft."""
 
 import re
 import sys
@@ -6,13 +6,9 @@ import sys
 import pytest
 
 from ..init.drafting import (
-    FAILOVER,
     KILL,
     POWER,
     ROOT,
-    ROT,
-    STORM,
-    WRITE,
     assert_verdicts,
     draft_suite,
     prepare,
@@ -24,7 +20,6 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
 INTACT = "passed (MASKED|DETECTED)"
 LOST = "failed (SILENT|NOTICED) .*acknowledged message"
-WRONG = "failed (SILENT|SPREAD) .*nobody sent"
 
 
 def expect(project, patterns):
@@ -35,18 +30,10 @@ def expect(project, patterns):
     return output
 
 
-def test_the_drafted_suite_tells_the_truth(project):
-    """A quorum queue on three nodes loses nothing, but has no checksum between them."""
-    draft_suite(project, "rabbitmq", is_running=False)
-    assert "replicas: 3" in project.description.read_text()
-
-    patterns = {KILL: INTACT, FAILOVER: INTACT, POWER: INTACT, STORM: "passed"}
-    expect(project, patterns | {ROT: "passed DETECTED .*wal-checksum", WRITE: WRONG})
-
-
 def test_a_node_that_has_lost_its_disk_stores_the_queue_again(project):
     """It finds its peers in its configuration."""
     draft_suite(project, "rabbitmq", is_running=False)
+    assert "replicas: 3" in project.description.read_text()
     tests = project.tests.read_text().replace("import BitFlip", "import EmptyDisk, BitFlip")
     project.tests.write_text(tests.replace("Kill(node)", 'EmptyDisk("rabbit-3")'))
     expect(project, {KILL: INTACT})
