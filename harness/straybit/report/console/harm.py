@@ -29,7 +29,10 @@ def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
         yield _describe_loss(findings) + old
     elif Risk.LOST_OLD_DATA in risks:
         yield "data that had been stored earlier was missing"
-    if Risk.WRONG_DATA in risks:
+    may_only_lack = findings.rot_harm and not any(rot.has_changed_data for rot in findings.rots)
+    if Risk.WRONG_DATA in risks and Risk.SPREAD not in risks and may_only_lack:
+        yield "a read did not return what had been stored"
+    elif Risk.WRONG_DATA in risks:
         is_unreported = not (findings.detections or findings.history.missing_logs)
         fate = "spread to other nodes" if Risk.SPREAD in risks else "was stored or returned"
         yield f"wrong data {fate}{' (no known check reported it)' if is_unreported else ''}"
