@@ -168,6 +168,7 @@ class Services(ComposeServices):
     def __init__(self, owner="db"):
         self.hints = Hints(state={owner: "print"})
         self.names = []
+        self.leaving = set()
         self.lines = []
         self.rows = []
         self.exited = []

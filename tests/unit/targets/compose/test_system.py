@@ -27,6 +27,10 @@ WRONG = Answer(request="", wrong="billed 99.99")
 LOST = Answer(request="the traffic", lost=True)
 
 
+def host_of(shop):
+    return Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[], driver_probe=lambda _: None)
+
+
 class Shop(ComposeServices):
     """Each run of the traffic bills the waiting orders and one more,
     and gets the next of `answers`.
@@ -40,6 +44,7 @@ class Shop(ComposeServices):
         self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
         self.container_id = "1"
+        self.leaving = set()
         self.limits = SimpleNamespace(reached=lambda _: [])
 
     def inspect(self, name):
@@ -65,7 +70,7 @@ def shop(monkeypatch, tmp_path):
 @pytest.fixture
 def system(shop):
     """The system at the beginning of a trial."""
-    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), shop.send)
+    system = ComposeSystem(host_of(shop), shop.send)
     system.learn()
     assert system.prepare([FLIP]) == []
     return system
@@ -129,6 +134,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     backend = FakeCluster()
     backend.services, backend.recognise = shop, Mock()
     backend.count_s3_servers, backend.driven = Mock(), []
+    backend.driver_probe = lambda _: None
     backend.s3_endpoints = S3Endpoints()
 
     def send():
@@ -163,7 +169,7 @@ def replica(shop):
         return []
 
     shop.shell = grep
-    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), put)
+    return ComposeNodes(host_of(shop), put)
 
 
 def test_the_traffic_does_not_overwrite_what_makes_state_fail(shop, replica):
@@ -194,7 +200,7 @@ def start_run(shop):
         return []
 
     def start():
-        system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), put)
+        system = ComposeSystem(host_of(shop), put)
         system.learn()
         return system
 
@@ -233,7 +239,7 @@ def test_a_later_run_knows_of_the_damage_in_its_baseline(shop, start_run, rows, 
 
 def test_without_traffic_no_reset_runs_during_a_fault(shop):
     """Its writes could wait in a queue, and replace what a node loses when it rejoins."""
-    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), None)
+    system = ComposeSystem(host_of(shop), None)
     system.learn()
     shop.reset = Mock()
     *_, traffic = system.health_probes(is_disrupted=True)
@@ -247,7 +253,7 @@ def test_without_traffic_no_reset_runs_during_a_fault(shop):
 def undescribed(shop):
     """The system of a compose file that names neither traffic nor data."""
     shop.hints = Hints()
-    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints(), driven=[]), None)
+    return ComposeNodes(host_of(shop), None)
 
 
 def test_trials_that_cannot_see_damage_say_so_once(undescribed, caplog):
