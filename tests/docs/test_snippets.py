@@ -125,7 +125,7 @@ def test_the_readme_shows_drafted_tests_and_their_advice():
         assert f"def test_{title.replace(' ', '_')}" in "".join(templates.ORDER)
 
     facts = (ROOT / "harness/straybit/targets/stores/redis.toml").read_text()
-    cause, remedy = re.findall(r"(?:The usual cause|To prevent it): ([^.]+)", output.code)
+    cause, remedy = re.findall(r"(?:Likely cause|To prevent it): ([^.]+)", output.code)
     assert cause in facts
     assert remedy in facts
 

@@ -170,14 +170,14 @@ def test_a_minute_is_enough_for_every_kind(simulated):
     text = "\n".join(describe_storm(trial.record))
     assert [round_.is_quick for round_ in trial.record.rounds[:6]] == [0, 1, 1, 1, 1, 0]
     assert re.search(r"^\d+ faults under [\d,]+ operations, of which [\d,]+ succeeded$", text, re.M)
-    assert "not reached" not in text
+    assert "before trying" not in text
 
 
 def test_the_kinds_that_were_not_reached_share_a_line(simulated):
     """One second is only enough for a quick kill."""
     lines = describe_storm(play(simulated, Storm(seconds=1)).record)
-    assert [line for line in lines if "not reached" in line] == [
-        "not reached: Pause, Isolate, Split, OneWayCut"
+    assert [line for line in lines if "before trying" in line] == [
+        "it ended before trying Pause, Isolate, Split, OneWayCut; try --straybit-storm=10m"
     ]
 
 

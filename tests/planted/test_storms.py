@@ -202,7 +202,7 @@ def test_the_correct_twin_passes_and_says_what_was_covered(simulated):
     trial.expect_recovered()
     text = "\n".join(describe_storm(trial.record))
     assert "27 of 27 rounds passed" in text
-    assert re.search(r"Kill: (\d+) of \1 with a receipt, .* median recovery .* slowest", text)
+    assert re.search(r"Kill: (\d+) of \1 took effect, .* median recovery .* slowest", text)
     assert "PacketLoss: left out: only the containers" in text
 
 

@@ -18,6 +18,9 @@ def test_worse(cluster):
     cluster.accept_risk("crash")
     store_changed_uploads(cluster)
 
+def test_alike(cluster):
+    test_worse(cluster)
+
 def test_own_assertion(cluster):
     cluster.accept_risk("wrong data")
     store_changed_uploads(cluster)
@@ -42,5 +45,6 @@ def test_only_the_accepted_harm_is_no_failure(pytester, run_pytest):
             "*did you mean 'lost writes'*",
             "This is worse than what the test accepts: wrong data.",
             '    cluster.accept_risk("wrong data", "crash")',
+            "The explanation and advice under test_worse apply here too.",
         ]
     )

@@ -127,7 +127,7 @@ def test_a_violation_is_printed_and_stored_once(printed, reports, name):
 
 def test_a_broken_promise_is_not_called_harmless(printed, reports):
     """The test has passed, but a client got a wrong answer."""
-    assert "this test does not require it" in printed["test_stale"]
+    assert "fresh reads (the test does not require it): broken" in printed["test_stale"]
     assert "harmless" not in printed["test_stale"]
     assert (reports / "report.html").read_text().count("No lasting damage") == 2
 

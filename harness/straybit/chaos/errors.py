@@ -42,11 +42,14 @@ class TrialFailed(_TrialError, AssertionError):
 
     appendix = ""
     """An end of the message that must stay last, such as a test to copy."""
+    advice = ""
+    """The paragraph that `add_advice` has added."""
     outcome_line: str | None = None
     """A line of the message that only names the outcome, which a plainer one may replace."""
 
     def add_advice(self, advice: str) -> None:
         """Add a paragraph to the message."""
+        self.advice = advice
         paragraphs = [str(self).removesuffix(self.appendix).rstrip(), advice, self.appendix]
         self.args = ("\n\n".join(filter(None, paragraphs)),)
 

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from straybit.chaos.errors import TrialFailed
 from straybit.disk import replace_file
 from straybit.quoting import gate
 from straybit.report.console.failure import explain_error
@@ -28,6 +29,7 @@ MAX_NAME_LENGTH = 150
 MAX_FRAMES = 4
 """Number of lines of the user's own code that a failure shows."""
 
+_ADVISED: pytest.StashKey[dict[str, pytest.Item]] = pytest.StashKey()
 _RUN_ID = re.compile("[0-9a-f]{16}")
 
 
@@ -36,7 +38,7 @@ def shorten_failure(
 ) -> Any:  # noqa: ANN401 - pytest's own, private type
     """Return a short failure report: the message, the user's frames and the replay command."""
     redundant = ("replay: ", "flip: ") if replay else ("replay: ",)
-    lines = gate.quote_lines(explain_error(excinfo.value)).splitlines()
+    lines = gate.quote_lines(_explain_once(excinfo.value, item)).splitlines()
     message = [line for line in lines if not line.startswith(redundant)]
     frames = [
         frame
@@ -53,6 +55,20 @@ def shorten_failure(
     repeat = [f"repeat: {gate.quote(replay)}"] if replay else []
     representation.reprtraceback.reprentries[-1].lines = [*message, "", *places, *repeat]
     return representation
+
+
+def _explain_once(error: BaseException, item: pytest.Item) -> str:
+    """Refer to an earlier failure that had the same advice."""
+    text = explain_error(error)
+    may_be_withdrawn = hasattr(item, "execution_count")  # by pytest-rerunfailures
+    if not isinstance(error, TrialFailed) or not error.advice or may_be_withdrawn:
+        return text
+    first = item.config.stash.setdefault(_ADVISED, {}).setdefault(error.advice, item)
+    if first is item:
+        return text
+    return text.replace(
+        error.advice, f"The explanation and advice under {first.name} apply here too."
+    )
 
 
 def _is_internal(path: Path) -> bool:

@@ -199,7 +199,7 @@ def test_the_drafted_suite_tells_the_truth(project, store):
     assert find_unknown_harm(store, storm_test) == [], output
     del verdicts[STORM]
     if store in ("etcd", "consul", "mongodb"):  # without harm, a promise must have a verdict
-        assert re.search(r"linearizability: (held in [\d,]+ reads|broken for)", output), output
+        assert re.search(r"linearizability.*: (held in [\d,]+ reads|broken for)", output), output
     assert_verdicts(verdicts, verdicts_of(store), output)
     assert REMEDIES.get(store, "") in output
     if store == "kafka":  # its client library must not warn

@@ -32,7 +32,12 @@ def test_the_innermost_wait_is_shown():
 
 
 @pytest.mark.parametrize(
-    ("limit_s", "time"), [(None, "7 s so far"), (9, "7 s of at most 9 s"), (5, "7 s, planned 5 s")]
+    ("limit_s", "time"),
+    [
+        (None, "7 s so far"),
+        (9, "7 s of at most 9 s"),
+        (5, "7 s; a busy machine gets more than 5 s"),
+    ],
 )
 def test_a_status_promises_no_limit_that_has_passed(limit_s, time):
     """A busy machine extends many of them."""

@@ -199,7 +199,7 @@ class RotFindings:
             return f"nothing was changed in {self.rot.receipt.path} of {self.node}"
         fate = self.refusal
         if self.repaired_at is not None:
-            fate = f"{self.node} has the right data again"
+            fate = f"{self.node} repaired the file later"
         return "; ".join(filter(None, [f"the damage was in {self.rot.receipt}", fate]))
 
 

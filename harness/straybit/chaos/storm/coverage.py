@@ -33,7 +33,7 @@ class KindCoverage:
 
     def __str__(self) -> str:
         text = (
-            f"{self.with_receipt} of {self.applied} with a receipt, "
+            f"{self.with_receipt} of {self.applied} took effect, "
             f"for up to {format_duration(self.longest_s)}"
         )
         if self.median_s is None or self.slowest_s is None:
@@ -100,7 +100,7 @@ def describe_storm(storm: StormRecord) -> Iterator[str]:
         if coverage.applied:
             yield f"{kind}: {coverage}"
     if unreached := [kind for kind, coverage in by_kind.items() if not coverage.applied]:
-        yield f"not reached: {', '.join(unreached)}"
+        yield f"it ended before trying {', '.join(unreached)}; try --straybit-storm=10m"
     for subject, reason in storm.left_out.items():
         yield f"{subject}: left out: {reason}"
     for number, reason in unproven_rounds(storm).items():

@@ -135,6 +135,9 @@ def _name_recovery(recovered_s: float | None, findings: TrialFindings) -> str:
         return "node stays down"
     if any(rot.refusal for rot in findings.rots):
         return "not repaired"
+    is_repaired = findings.rots and all(rot.repaired_at is not None for rot in findings.rots)
+    if is_repaired and findings.is_sticky and not findings.reached:
+        return "file repaired late"
     if findings.stays_broken:
         return "data not restored" if findings.is_sticky else "incomplete"
     return "not timed" if recovered_s is None else ""

@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterator
 
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.keys.harm import Harm, check_keys
+from straybit.chaos.checkers.keys.logs import hot_key_logs
 from straybit.journal.data_checks import DataCheck
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.wording import join_phrases, name_faults
@@ -35,7 +37,8 @@ def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
     elif Risk.WRONG_DATA in risks:
         is_unreported = not (findings.detections or findings.history.missing_logs)
         fate = "spread to other nodes" if Risk.SPREAD in risks else "was stored or returned"
-        yield f"wrong data {fate}{' (no known check reported it)' if is_unreported else ''}"
+        remark = " (straybit saw no node or client report it)" if is_unreported else ""
+        yield f"wrong data {fate}{remark}"
     elif Risk.SPREAD in risks:
         yield "the damage spread to other nodes"
 
@@ -48,7 +51,10 @@ def _describe_loss(findings: TrialFindings) -> str:
     counts = WriteCounts.of(checks)
     if counts.lost:
         return f"{counts.noun} that the cluster had acknowledged were missing"
-    return f"some {counts.noun} were undone or differed between nodes"
+    harms = {harm for log in hot_key_logs(findings.history) for harm in check_keys(log).harm}
+    if kinds := [harm for harm in Harm if harm in harms - {Harm.INVENTED}]:
+        return f"some keys {' or '.join(kinds)}"
+    return f"the cluster contradicted itself about some {counts.noun}"
 
 
 def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:

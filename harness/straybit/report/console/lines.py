@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.journal import records
-from straybit.journal.data_checks import PromiseVerdict
 from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
 from straybit.quoting import gate
 from straybit.report.console.accounts import Account
@@ -19,10 +18,9 @@ from straybit.report.facts import OWN_DEFENCES, seconds
 from straybit.report.storm.summary import (
     checks_of,
     describe_result,
-    judge_promises,
     summarize_storm,
 )
-from straybit.report.suite.promises import describe_promises, list_promises, without_repeats
+from straybit.report.suite.promises import describe_promises, without_repeats
 from straybit.report.suite.story import ReportedTest
 
 DAMAGE = frozenset({Risk.LOST_WRITES, Risk.LOST_OLD_DATA, Risk.WRONG_DATA, Risk.CRASH})
@@ -97,15 +95,11 @@ def _details(test: ReportedTest, status: str) -> Iterator[str]:
             took, budget = seconds(span.took_s), seconds(span.budget_s)
             yield f"writes kept succeeding from {took} after the fault; the budget is {budget}"
     yield from (check.summary for check in test.data)
-    yield from describe_promises(test.data)
-    verdicts = [(promise.name, promise.verdict) for _, promise in list_promises(test.data)]
+    remark = " (the test does not require it)" if status == PASSED else ""
+    yield from describe_promises(test.data, if_broken=remark)
     for storm in test.storms:
-        headline, *lines = summarize_storm(storm)
+        headline, *lines = summarize_storm(storm, if_broken=remark)
         yield from [headline, *lines] if status in (FAILED, ERROR) else lines
-        verdicts += judge_promises(storm)
-    broken = dict.fromkeys(name for name, verdict in verdicts if verdict is PromiseVerdict.BROKEN)
-    if broken and status == PASSED:
-        yield f"not every store promises {' or '.join(broken)}, and this test does not require it"
 
 
 def _evidence(test: ReportedTest) -> Iterator[str]:

@@ -39,7 +39,7 @@ class Status:
         if limit_s is None:
             return f"{self.waited_s:.0f} s so far"
         if self.waited_s > limit_s:  # a busy machine gets longer, and a last read has to end
-            return f"{self.waited_s:.0f} s, planned {limit_s:.0f} s"
+            return f"{self.waited_s:.0f} s; a busy machine gets more than {limit_s:.0f} s"
         return f"{self.waited_s:.0f} s of at most {limit_s:.0f} s"
 
     def __str__(self) -> str:

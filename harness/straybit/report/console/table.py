@@ -11,6 +11,7 @@ from rich.table import Column, Table
 from rich.text import Text
 
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.keys.harm import Harm
 from straybit.journal.storms import RoundVerdict
 from straybit.journal.suite import ERROR, FAILED, PASSED
 from straybit.quoting import gate
@@ -19,6 +20,7 @@ from straybit.report.storm.spans import slowest_recoveries
 from straybit.report.storm.summary import checks_of
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.outage import longest_outage_s
+from straybit.report.suite.promises import mixed_trials
 from straybit.report.suite.story import ReportedTest
 
 MAX_CELL_WIDTH = 44
@@ -68,10 +70,17 @@ def _describe_damage(test: ReportedTest, counts: WriteCounts) -> Iterator[str]:
     is_lost = bool(risks & {Risk.LOST_WRITES, Risk.LOST_OLD_DATA})
     if counts.lost:
         yield f"{counts.lost:,} {'changed' if is_wrong and not is_lost else 'lost'}"
+    elif _harm_to_keys(test) == {Harm.LOST} and not is_wrong:
+        yield f"{counts.harmed_keys:,} lost"
     elif is_wrong or is_lost or counts.harmed_keys:
         yield "wrong" if is_wrong else "damaged"
     if counts.unread_keys or any(account.has_unread_data for account in test.accounts):
         yield "some unreadable"
+
+
+def _harm_to_keys(test: ReportedTest) -> set[str]:
+    trials = mixed_trials([*test.data, *checks_of(test.storms)])
+    return {violation.harm for _, keys in trials for violation in keys.violations} - {""}
 
 
 def _describe_intact(test: ReportedTest, counts: WriteCounts) -> str:

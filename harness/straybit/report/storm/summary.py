@@ -13,10 +13,10 @@ from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.promises import list_promises
 
 
-def summarize_storm(storm: StormRecord) -> list[str]:
+def summarize_storm(storm: StormRecord, *, if_broken: str = "") -> list[str]:
     """Return the headline, the data and the promises of a storm, and then its coverage."""
     headline, *coverage = describe_storm(storm)
-    return [headline, *describe_checks(storm), *coverage]
+    return [headline, *describe_checks(storm, if_broken=if_broken), *coverage]
 
 
 def headline_of(storm: StormRecord) -> str:
@@ -37,9 +37,9 @@ def checks_of(storms: Iterable[StormRecord]) -> list[DataCheck]:
     ]
 
 
-def describe_checks(storm: StormRecord) -> list[str]:
+def describe_checks(storm: StormRecord, *, if_broken: str = "") -> list[str]:
     """Return a line with the totals of the data, and one for each promise."""
-    return [_describe_data(storm), *_describe_promises(storm)]
+    return [_describe_data(storm), *_describe_promises(storm, if_broken)]
 
 
 def _describe_data(storm: StormRecord) -> str:
@@ -64,7 +64,7 @@ def _tally_promises(storm: StormRecord) -> dict[str, _Reasons]:
     return tallies
 
 
-def _describe_promises(storm: StormRecord) -> Iterator[str]:
+def _describe_promises(storm: StormRecord, if_broken: str) -> Iterator[str]:
     failed = [round_.number for round_ in storm.rounds if round_.verdict is RoundVerdict.FAILED]
     verdicts = dict(judge_promises(storm))
     for name, reasons in _tally_promises(storm).items():
@@ -75,7 +75,7 @@ def _describe_promises(storm: StormRecord) -> Iterator[str]:
             PromiseVerdict.UNCHECKED: len(storm.rounds) - len(broken) - len(held),
         }
         parts = [f"{word} in {_count_rounds(count)}" for word, count in counts.items() if count]
-        line = f"{name}: {', '.join(parts)}"
+        line = f"{name}{if_broken if broken else ''}: {', '.join(parts)}"
         if broken:
             number = min(broken.keys() & failed or broken)
             line += f"; in round {number}, broken {broken[number]}"

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from msgspec.structs import replace
+
 from straybit.journal.data_checks import DataCheck, HotKeyCheck, PromiseCheck, PromiseVerdict
 
 AS_ABOVE = "as above"
@@ -27,9 +29,13 @@ def list_promises(checks: Sequence[DataCheck]) -> list[tuple[str, PromiseCheck]]
     return [(prefix, promise) for prefix, promise in promises if promise.applies]
 
 
-def describe_promises(checks: Sequence[DataCheck]) -> list[str]:
-    """Return a line for each promise of each trial."""
-    return [f"{prefix}{promise}" for prefix, promise in list_promises(checks)]
+def describe_promises(checks: Sequence[DataCheck], *, if_broken: str = "") -> list[str]:
+    """Return a line for each promise of each trial. `if_broken` follows such a promise's name."""
+    lines = []
+    for prefix, promise in list_promises(checks):
+        remark = if_broken if promise.verdict is PromiseVerdict.BROKEN else ""
+        lines.append(f"{prefix}{replace(promise, name=promise.name + remark)}")
+    return lines
 
 
 def without_repeats(lines: Iterable[str], checks: Sequence[DataCheck]) -> Iterator[str]:

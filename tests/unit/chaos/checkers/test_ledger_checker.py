@@ -184,7 +184,7 @@ def test_a_loss_from_before_the_trial_is_another_risk():
 
 @pytest.mark.parametrize(
     ("compared", "note"),
-    [((), "no `state` prints it"), (("web",), "apart from the `state` of web"), (("a",), "^$")],
+    [((), "add a `state` command"), (("web",), "apart from the `state` of web"), (("a",), "^$")],
 )
 def test_only_a_state_of_the_store_checks_the_users_data(compared, note):
     """That of another service does not."""

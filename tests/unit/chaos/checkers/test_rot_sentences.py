@@ -18,7 +18,7 @@ from .test_rot import CASES
         ("exits", "b crashed"),
         ("missing in the end", "did not return what had been stored"),
         ("wrong once", "wrong data was stored or returned."),
-        ("copied", "spread to other nodes (no known check reported it)"),
+        ("copied", "spread to other nodes (straybit saw no node or client report it)"),
     ],
 )
 def test_each_fate_has_its_own_words(case, words):

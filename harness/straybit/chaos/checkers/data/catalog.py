@@ -62,7 +62,7 @@ def _describe_own_data(history: TrialHistory) -> str:
     if is_model or not unwatched:
         return ""
     if not history.compared:
-        return "your own data was not checked, because no `state` prints it"
+        return "your own data was not checked; for that, add a `state` command to straybit.yaml"
     return f"your own data was not checked, apart from the `state` of {', '.join(history.compared)}"
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from straybit.backends.containers.containers import service_of
@@ -12,6 +13,8 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.targets.compose.known.facts import KnownStore, Weakness, has_process, store_in
 from straybit.targets.compose.network.traffic import without_port
 from straybit.targets.stores.settings import StoreSettings
+
+_UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
 
 
 def explain_history(
@@ -63,10 +66,8 @@ def explain_risks(
             left = [risk for risk in left if risk not in (weakness.risk, *weakness.also)]
             yield from _describe(weakness)
     if left:
-        yield (
-            f"straybit knows no manual of {store.name} that documents this, "
-            f"and no setting that prevents it: {', '.join(left)}."
-        )
+        yield f"Cause of {' and '.join(map(json.dumps, left))}: unknown. {_UNDOCUMENTED}"
+        yield f"It may be a bug in {store.name} or in your set-up. Keep the logs for a report."
 
 
 def _has_settings(weakness: Weakness, driven: Sequence[StoreSettings]) -> bool:
@@ -76,11 +77,11 @@ def _has_settings(weakness: Weakness, driven: Sequence[StoreSettings]) -> bool:
 
 
 def _describe(weakness: Weakness) -> Iterator[str]:
-    yield f"The usual cause: {weakness.cause}"
+    yield f"Likely cause: {weakness.cause}"
     if weakness.manual:
-        yield f"The manual documents that: {weakness.manual}"
+        yield f"Documented behaviour: yes, see {weakness.manual}"
     else:
-        yield "straybit knows no page of the manual that documents that."
+        yield _UNDOCUMENTED
     if weakness.remedy:
         yield f"To prevent it: {weakness.remedy}"
     else:

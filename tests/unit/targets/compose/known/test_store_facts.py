@@ -118,8 +118,8 @@ def test_a_store_is_guessed_before_it_starts(image, command, group):
 @pytest.mark.parametrize(
     ("risks", "phrases"),
     [
-        ([Risk.LOST_WRITES], ["usual cause", "manual documents", "--appendfsync always"]),
-        ([Risk.CRASH], ["no setting that prevents it: crash"]),
+        ([Risk.LOST_WRITES], ["Likely cause", "behaviour: yes", "--appendfsync always"]),
+        ([Risk.CRASH], ['Cause of "crash": unknown', "may be a bug"]),
     ],
 )
 def test_only_the_documented_harm_is_called_documented(risks, phrases):
