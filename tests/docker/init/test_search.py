@@ -10,7 +10,7 @@ from straybit import Compose
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 
-from .drafting import PASSWORD, POWER, WRITE, prepare, run_suite, with_images
+from .drafting import FAILOVER, PASSWORD, POWER, WRITE, prepare, run_suite, with_images
 from .test_drivers import VALUE, assert_conditions
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
@@ -84,6 +84,22 @@ def test_a_node_reads_only_its_own_copy(project):
                 driver.require_health()
 
     assert index not in project.run(f"docker compose exec -T {leader} {curl}/_cat/indices")
+
+
+def test_a_failover_needs_a_replica(project, tmp_path):
+    """One node is a dedicated cluster manager, which never has a copy."""
+    manager = "node.name: search-1, node.roles: cluster_manager"
+    project.start(prepare(project, "opensearch").replace("node.name: search-1", manager))
+    put(project, "opensearch", "orders", {"settings": {"number_of_replicas": 0}}, "search-1")
+    project.init()
+    project.edit("# may_restore", "may_restore")
+    budget = "--straybit-budgets=recovered=60s"
+    output, _ = run_suite(project, tmp_path / "none", "-k", FAILOVER, budget)
+    assert "To prevent it: set `index.number_of_replicas`" in output, output
+
+    put(project, "opensearch", "orders/_settings", {"number_of_replicas": 1}, "search-1")
+    output, verdicts = run_suite(project, tmp_path / "one", "-k", f"{FAILOVER} or {POWER}")
+    assert [verdict.split()[0] for verdict in verdicts.values()] == ["passed"] * 2, output
 
 
 def test_tls_rejects_a_changed_write(project, tmp_path):
