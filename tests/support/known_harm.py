@@ -25,6 +25,7 @@ KNOWN_HARM = {
     "sentinel": FAILOVER,
     "patroni": FAILOVER,
     "valkey-cluster": FAILOVER,
+    "opensearch": KnownHarm((OVERWRITE_LOST, DELETE_LOST)),  # see docs/reference/drivers.md
     # These two lose only keys that are written again; see docs/results/storms.md.
     "minio": KnownHarm((OVERWRITE_LOST, DELETE_LOST)),
     "garage": KnownHarm((OVERWRITE_LOST,), needs_fault=False),

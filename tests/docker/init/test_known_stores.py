@@ -78,13 +78,21 @@ VERDICTS = {
         FAILOVER: LOST,
         COORDINATOR: INTACT,
         MIXED: LOST,
-        ROT: DETECTED,
+        # The leader returns as a standby, which may serve the row without reading its page.
+        ROT: f"{DETECTED}|error INVALID nothing shows that the damage .* was read",
         WRITE: LOST,
     },
     "mariadb": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: MAY_HANG, WRITE: LOST},
     "galera": {KILL: INTACT, FAILOVER: INTACT, MIXED: INTACT, ROT: MAY_HANG, WRITE: INTACT},
     "mongodb": {KILL: INTACT, FAILOVER: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: INTACT},
     "consul": {KILL: INTACT, FAILOVER: INTACT, MIXED: INTACT, ROT: WRONG, WRITE: WRONG},
+    "opensearch": {
+        KILL: INTACT,
+        FAILOVER: INTACT,
+        MIXED: f"{INTACT}|{LOST}",  # see docs/reference/drivers.md
+        ROT: f"{WRONG}|failed NOTICED .*returned wrong data",
+        WRITE: WRONG,
+    },
     "seaweedfs": {
         MD5: DETECTED,
         KILL: INTACT,
@@ -124,7 +132,7 @@ AFTER_POWER_LOSS = {
     **dict.fromkeys(["etcd", "postgres", "mariadb", "galera", "mongodb", "consul"], INTACT),
     **dict.fromkeys(["redis", "sentinel", "valkey-cluster", "minio"], f"{INTACT}|{LOST}"),
     **dict.fromkeys(["garage", "seaweedfs"], "failed [A-Z]+"),
-    **dict.fromkeys(["patroni", "rabbitmq"], INTACT),
+    **dict.fromkeys(["patroni", "opensearch", "rabbitmq"], INTACT),
     **dict.fromkeys(["kafka", "nats"], MESSAGES_LOST),
 }
 AFTER_A_FULL_DISK = {
