@@ -12,6 +12,7 @@ import msgspec
 
 from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
 from straybit.targets.compose.description.hints import FOR_KEY, KEY, S3Hint
+from straybit.targets.compose.known.facts import KnownStore
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
     SeenCluster,
@@ -84,9 +85,15 @@ class DescriptionDraft:
             else:
                 self._add_commands(cluster)
             if cluster.store and "checks" not in taken:
-                self.checks |= cluster.store.checks
+                self._add_checks(cluster.store)
         for key in self._entries.keys() & self._taken:
             self._entries[key] = {}
+
+    def _add_checks(self, store: KnownStore) -> None:
+        """Two stores may use one name for different lines. The later one then gets a prefix."""
+        for name, pattern in store.checks.items():
+            if self.checks.setdefault(name, pattern) != pattern:
+                self.checks[f"{store.group}-{name}"] = pattern
 
     def _add_groups(self, cluster: SeenCluster) -> None:
         if "groups" in self._taken or len(self._seen.nodes_of(cluster.services)) == 1:

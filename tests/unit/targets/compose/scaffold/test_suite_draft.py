@@ -210,6 +210,14 @@ def test_a_coordinator_gets_one_test():
     assert drafts.budget_s == 90
 
 
+def test_two_checks_with_one_name_are_both_kept():
+    """PostgreSQL and etcd each have a `wal-crc`."""
+    programs = {"a": "postgres", "b": "postgres", "c": "etcd", "edge": "etcd"}
+    description = with_keys({"b:a": "turns", "edge:c": "turns"}, programs).description
+    assert ' wal-crc: "incorrect resource manager' in description
+    assert 'etcd-wal-crc: "crc mismatch"' in description
+
+
 def test_each_store_gets_its_own_leader():
     """The tests name the group when there are several."""
     programs = {"a": "postgres", "b": "postgres", "c": "etcd", "edge": "etcd"}
