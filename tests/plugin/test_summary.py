@@ -5,7 +5,7 @@ import re
 import pytest
 
 SUITE = """
-import pytest
+import pytest, tenacity
 from straybit import InvalidTrial, Kill, RollingRestart
 from straybit.targets.announce import announce
 from straybit_nodes.topology import Topology
@@ -54,7 +54,9 @@ def test_hidden(cluster, store):
 
 def test_unproven(cluster):
     kill(cluster)
-    raise InvalidTrial("the moon was full")
+    def look():
+        raise InvalidTrial("the moon was full")
+    tenacity.Retrying(retry=tenacity.retry_never)(look)
 
 @pytest.mark.parametrize("straybit_clients", [None])
 def test_blind(cluster):
@@ -99,6 +101,11 @@ def test_a_failure_begins_with_the_fault_and_the_harm(output):
 def test_another_failure_hides_no_loss(output):
     """The summary tells what pytest's traceback does not."""
     assert re.search(r"::test_hidden\n  After the kill .*\n    2 of \d+ acknowledged", output)
+
+
+def test_an_error_in_a_wait_shows_only_the_tests_lines(output):
+    """The frames of the libraries would push them out."""
+    assert set(re.findall(r"^(\S+\.py):\d+: ", output, re.MULTILINE)) == {"test_a.py"}
 
 
 def test_no_outcome_is_named(output):

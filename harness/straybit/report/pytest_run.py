@@ -29,6 +29,7 @@ MAX_NAME_LENGTH = 150
 MAX_FRAMES = 4
 """Number of lines of the user's own code that a failure shows."""
 
+_PLUMBING = ("contextlib", "tenacity", "concurrent.futures")
 _ADVISED: pytest.StashKey[dict[str, pytest.Item]] = pytest.StashKey()
 _RUN_ID = re.compile("[0-9a-f]{16}")
 
@@ -72,9 +73,9 @@ def _explain_once(error: BaseException, item: pytest.Item) -> str:
 
 
 def _is_internal(path: Path) -> bool:
-    """Return whether a file belongs to straybit, or to the plumbing of its context managers."""
-    for name in ("straybit", "straybit_faults", "straybit_nodes", "contextlib"):
-        file = sys.modules[name].__file__
+    """Return whether a file belongs to straybit, or to the plumbing of its blocks and waits."""
+    for name in ("straybit", "straybit_faults", "straybit_nodes", *_PLUMBING):
+        file = getattr(sys.modules.get(name), "__file__", None)
         if not file:
             continue
         is_package = file.endswith("__init__.py")
