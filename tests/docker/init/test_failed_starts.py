@@ -42,6 +42,17 @@ def test_an_unhealthy_service_is_named_with_its_output(project, is_awaited):
     assert "`healthcheck` printed:\n  not yet\nIts log ends with:\n  no room" in output
 
 
+def test_a_node_that_starts_late_belongs_to_its_store(project):
+    """This one waits for the first key, which `init` writes after it has looked for stores."""
+    script = (
+        "until redis-cli -h primary randomkey | grep -q .; do sleep 0.2; done; "
+        f"exec {REDIS['command']} --replicaof primary 6379"
+    )
+    project.write({"primary": REDIS, "replica": REDIS | {"command": ["sh", "-c", script]}})
+    assert "replica started late" in project.init()
+    assert "nodes: [primary, replica]" in project.description.read_text()
+
+
 def test_a_blank_is_reported_before_any_container_starts(project):
     """With nothing else to test, it is an error."""
     node = shell("touch /seen/started; sleep 600", volumes=["./seen:/seen"])

@@ -15,6 +15,7 @@ from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.hints import Hints, S3Hint
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.known.facts import RoleMatch, store_in
 from straybit.targets.compose.known.programs import await_first_start
 from straybit.targets.compose.network.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
@@ -88,9 +89,7 @@ class _Watch:
         self._say = say
         say("Looking for programs that straybit knows.")
         await_first_start(services.application, say)  # a script may only now have begun a server
-        nodes = recognise_nodes(services)
-        self._matches = {service_of(name): node.match for name, node in nodes.items()}
-        self._tryout = CommandTryout(services, nodes, hints)
+        self._matches: dict[str, RoleMatch] = {}
         self._drivers = DriverTryout(services, self._matches, say)
         self._disks.consult(calls=host.calls, save_points=self._drivers.save_points)
         self._drafts_stores = not (hints.stores or is_described)
@@ -99,11 +98,26 @@ class _Watch:
         with closing(self._drivers):
             return self._look()
 
-    def _look(self) -> SeenApplication:
+    def _try_nodes(self) -> set[str]:
+        """Find the nodes of known stores, and write to them. Return any that began meanwhile."""
+        nodes = recognise_nodes(self._services)
+        servers = self._servers()
+        self._matches.update({service_of(name): node.match for name, node in nodes.items()})
+        self._tryout = CommandTryout(self._services, nodes, self._hints)
         self._announce_writes()
         self._tryout.try_data()
         self._await_stores()
         self._watch_traffic()
+        self._services.list_processes()
+        return self._servers() - servers
+
+    def _servers(self) -> set[str]:
+        return {name for name, lines in self._services.processes.items() if store_in(lines)}
+
+    def _look(self) -> SeenApplication:
+        if late := self._try_nodes():
+            self._say(f"Looking again, because {', '.join(sorted(late))} started late.")
+            self._try_nodes()
         s3 = self._try_s3()
         self._host.recognise()
         links = self._links()
