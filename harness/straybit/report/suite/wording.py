@@ -56,7 +56,11 @@ def join_phrases(phrases: Sequence[str]) -> str:
 
 
 def _name_flip(change: str, senders: str, receivers: str) -> str:
-    way = f"within {senders}" if senders == receivers else f"from {senders} to {receivers}"
+    way = (
+        f"between two nodes of {senders}"
+        if senders == receivers
+        else f"from {senders} to {receivers}"
+    )
     return f"the {change} {way}"
 
 
