@@ -16,7 +16,7 @@ from .test_drivers import VALUE, assert_conditions
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
 
 CURL = {
-    "opensearch": "curl http://localhost:9200",
+    "opensearch": "curl --silent http://localhost:9200",
     "opensearch-alone": f"curl --insecure --user admin:{PASSWORD} https://localhost:9200",
     "elasticsearch-alone": f"curl --user elastic:{PASSWORD} http://localhost:9200",
 }
