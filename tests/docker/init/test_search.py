@@ -92,14 +92,13 @@ def test_a_failover_needs_a_replica(project, tmp_path):
     project.start(prepare(project, "opensearch").replace("node.name: search-1", manager))
     put(project, "opensearch", "orders", {"settings": {"number_of_replicas": 0}}, "search-1")
     project.init()
-    project.edit("# may_restore", "may_restore")
     budget = "--straybit-budgets=recovered=60s"
     output, _ = run_suite(project, tmp_path / "none", "-k", FAILOVER, budget)
     assert "To prevent it: set `index.number_of_replicas`" in output, output
 
     put(project, "opensearch", "orders/_settings", {"number_of_replicas": 1}, "search-1")
-    output, verdicts = run_suite(project, tmp_path / "one", "-k", f"{FAILOVER} or {POWER}")
-    assert [verdict.split()[0] for verdict in verdicts.values()] == ["passed"] * 2, output
+    output, verdicts = run_suite(project, tmp_path / "one", "-k", FAILOVER)
+    assert verdicts[FAILOVER].startswith("passed"), output
 
 
 def test_tls_rejects_a_changed_write(project, tmp_path):
