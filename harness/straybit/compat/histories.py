@@ -19,16 +19,22 @@ from straybit.old_files.histories import TrialHistory, shared_members, upgraded
 from straybit.old_files.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 
 
+class _Converted(TrialHistory, kw_only=True):
+    """A history in format 1, and the `original` in today's format, which says more."""
+
+    original: records.TrialHistory
+
+
 class TrialFindings(findings.TrialFindings):
     """The answers of all checkers about a history of either format."""
 
     def __init__(self, history: records.TrialHistory) -> None:
-        super().__init__(upgraded(history))
+        super().__init__(_as_current(history))
 
 
 def judge_history(history: records.TrialHistory) -> Any:
     """Return the record of a history of either format."""
-    return record.judge_history(upgraded(history))
+    return record.judge_history(_as_current(history))
 
 
 def read_histories(path: str | Path) -> Iterator[TrialHistory]:
@@ -40,10 +46,38 @@ def as_released(history: records.TrialHistory) -> TrialHistory:
     """Return a history in format 1."""
     if isinstance(history, TrialHistory):
         return history
-    log = [one for one in history.log if one.origin in (Origin.PROBE, Origin.MIXED)]
+    log = _other_requests(history)
     members = msgspec.structs.asdict(history) | {"schema": 1, "log": log, "answers": []}
     data = list(map(_as_store_history, store_logs(history)))
-    return TrialHistory(**members, operations=all_answers(history), data=data)
+    return _Converted(**members, operations=all_answers(history), data=data, original=history)
+
+
+def _other_requests(history: records.TrialHistory) -> list[Operation]:
+    """Return the requests that neither `data` nor `operations` can stand for."""
+    topics = {topic.name for topic in history.topics}
+    return [
+        operation
+        for operation in history.log
+        if operation.origin in (Origin.PROBE, Origin.MIXED)
+        or (operation.origin.is_workload and operation.store in topics)
+    ]
+
+
+def _as_current(history: records.TrialHistory) -> records.TrialHistory:
+    """Return a history in today's format, with the original log unless a program has edited it."""
+    current = upgraded(history)
+    if not isinstance(history, _Converted) or _has_edited_requests(history):
+        return current
+    original = history.original
+    return msgspec.structs.replace(
+        current, log=original.log, stores=original.stores, answers=original.answers
+    )
+
+
+def _has_edited_requests(history: _Converted) -> bool:
+    unedited = as_released(history.original)
+    names = ("log", "data", "operations")
+    return any(getattr(history, name) != getattr(unedited, name) for name in names)
 
 
 def _as_store_history(store: StoreLog) -> StoreHistory:
