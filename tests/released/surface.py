@@ -2,7 +2,7 @@
 import, type or read, one fact per line.
 
 Run `python tests/released/surface.py VERSION` once when a version is released:
-it writes `VERSION.txt`.
+it writes `VERSION.txt`, in the format of `lists.py`.
 `test_surface.py` compares every recorded version with today's code.
 The script only uses what released versions have,
 so it can also record an older one, with the Python that has it.
@@ -20,6 +20,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import chdir, redirect_stdout, suppress
+from functools import cache
 from importlib.metadata import distribution
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -27,6 +28,7 @@ from types import ModuleType
 from typing import get_args
 from xml.etree import ElementTree
 
+import lists
 import msgspec
 import outputs
 from programs import STORED, STRAYBIT, serve_shop
@@ -330,10 +332,15 @@ def recorded_names(module: str) -> Iterator[str]:
     """Yield the names that released versions had in a module,
     since it may still find them without listing them.
     """
-    for path in Path(__file__).parent.glob("*.txt"):
-        for fact in path.read_text().splitlines():
-            if fact.startswith(f"{module}."):
-                yield fact.removeprefix(f"{module}.").split()[0].split(".")[0]
+    for fact in recorded_python_facts():
+        if fact.startswith(f"{module}."):
+            yield fact.removeprefix(f"{module}.").split()[0].split(".")[0]
+
+
+@cache
+def recorded_python_facts() -> set[str]:
+    """Return what could be imported in any released version."""
+    return {fact for facts in lists.read_versions().values() for fact in facts["python"]}
 
 
 def pytest_facts() -> Iterator[str]:
@@ -503,14 +510,14 @@ def main() -> None:
     if sys.argv[1] in SECTIONS:
         print("\n".join(sorted(set(SECTIONS[sys.argv[1]]()))))
         return
-    facts = "".join(f"# {section}\n{read_section(section)}" for section in SECTIONS)
-    Path(__file__).with_name(f"{sys.argv[1]}.txt").write_text(facts)
+    lists.record(sys.argv[1], {section: read_section(section) for section in SECTIONS})
 
 
-def read_section(section: str) -> str:
+def read_section(section: str) -> set[str]:
     """Return the facts of one section, from a new process."""
     command = [sys.executable, __file__, section]
-    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
+    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True)
+    return set(done.stdout.splitlines())
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
-"""The three files that `straybit init --file compose.yaml` of 0.7 wrote in `stored/0.7/redis`."""
+"""The three files that `straybit init --file compose.yaml` of 0.7 and 0.8 wrote in `stored/`."""
 
 import os
+import re
 import shutil
 import sys
 from unittest.mock import Mock
@@ -12,15 +13,8 @@ from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.session import read_hints
 
-TESTS = [
-    "test_a_killed_node_comes_back",
-    "test_a_partition_heals",
-    "test_overwrites_and_deletes_survive",
-    "test_bit_rot_reaches_no_client",
-    "test_a_power_failure_loses_nothing",
-    "test_a_storm_does_no_harm",
-    "test_a_changed_write_is_not_stored",
-]
+TEST_COUNTS = {"0.7/redis": 7, "0.8/redis": 9, "0.8/nats": 7}
+COMPOSES = ["fake_compose", pytest.param("docker_engine", marks=pytest.mark.docker)]
 CLIENT = 'REDISCLI_AUTH="$REDIS_PASSWORD" redis-cli -e -p 6379'
 COMMANDS = {
     "write": f"{CLIENT} sadd straybit:ids $ID",
@@ -53,9 +47,9 @@ else:
 
 
 @pytest.fixture
-def project(tmp_path, monkeypatch):
+def project(draft, tmp_path, monkeypatch):
     """A copy of the compose file and its suite, as the current folder."""
-    folder = shutil.copytree(STORED / "0.7/redis", tmp_path / "redis")
+    folder = shutil.copytree(STORED / draft, tmp_path / "project")
     monkeypatch.chdir(folder)
     return folder
 
@@ -72,27 +66,47 @@ def fake_compose(tmp_path, monkeypatch):
 
 
 @pytest.mark.usefixtures("fake_compose")
-def test_the_suite_is_collected(project, warm_pytest):
+@pytest.mark.parametrize("draft", TEST_COUNTS)
+def test_the_suite_is_collected(draft, project, warm_pytest):
     """pytest knows the settings in pytest.ini, and finds the description from there."""
+    names = re.findall(r"def (test_\w+)", (project / "chaos-tests/test_chaos.py").read_text())
+    assert len(names) == TEST_COUNTS[draft]
     result = warm_pytest.run(project, "chaos-tests", "--collect-only", "--strict-config")
     assert result.ret == 0
-    result.stdout.fnmatch_lines([f"*<Function {name}>" for name in TESTS])
+    result.stdout.fnmatch_lines([f"*<Function {name}>" for name in names])
     result.stdout.fnmatch_lines(["straybit*straybit.yaml*"])
 
 
-@pytest.mark.parametrize(
-    "compose", ["fake_compose", pytest.param("docker_engine", marks=pytest.mark.docker)]
-)
-def test_the_description_is_read(compose, project, request):
-    """It leads to the compose file, and each node gets each command, without a warning."""
-    request.getfixturevalue(compose)
+@pytest.fixture(params=COMPOSES)
+def hints(project, request):
+    """The project's description, which leads to its compose file without a warning."""
+    request.getfixturevalue(request.param)
     idle_engine = Mock(**{"containers.return_value": []})
     application = Application(idle_engine, ["chaos-tests/straybit.yaml"])
-    warnings = []
-    hints = read_hints(application, Hints(), warnings.append)
     assert application.files == [project.resolve() / "compose.yaml"]
-    assert warnings == []
+    return read_hints(application, Hints(), pytest.fail)
+
+
+@pytest.mark.parametrize("draft", ["0.7/redis"])
+def test_a_description_with_commands_is_read(hints):
+    """Each node gets each command."""
     assert hints.groups == {"redis": ("primary", "replica")}
     assert hints.checks == {"rdb-crc": "Wrong RDB checksum"}
     for key, command in COMMANDS.items():
         assert getattr(hints, key) == {"primary": command, "replica": command}
+
+
+@pytest.mark.parametrize("draft", ["0.8/redis"])
+def test_a_description_with_a_store_is_read(hints):
+    """Its password still refers to the container."""
+    store = hints.stores["redis"]
+    assert (store.kind, store.nodes) == ("redis", ("primary", "replica"))
+    assert (store.password, store.wait_for_replicas) == ("${argument:--requirepass}", 0)
+
+
+@pytest.mark.parametrize("draft", ["0.8/nats"])
+def test_a_description_with_a_broker_is_read(hints):
+    """It keeps the settings of its stream."""
+    broker = hints.stores["nats"]
+    assert (broker.kind, broker.nodes) == ("nats", ("nats-1", "nats-2", "nats-3"))
+    assert (broker.storage, broker.replicas, hints.only_checks) == ("file", 3, True)

@@ -1,13 +1,11 @@
 """What users of a released version can call, implement, import, type or read is still there."""
 
-from pathlib import Path
-
+import lists
 import pytest
 import surface
 from shapes import keys_of
 
-HERE = Path(__file__).parent
-VERSIONS = sorted(path.stem for path in HERE.glob("*.txt"))
+VERSIONS = lists.read_versions()
 
 ADAPTED = {
     "0.1": (
@@ -53,11 +51,8 @@ The changelog names those that users notice.
 
 def recorded(version: str, section: str) -> set[str]:
     """The facts of one section of a released version."""
-    _, _, rest = (HERE / f"{version}.txt").read_text().partition(f"# {section}\n")
     left_out = ADAPTED.get(version, ()) + CHANGED.get(version, ())
-    return {
-        fact for fact in rest.partition("\n# ")[0].splitlines() if not fact.startswith(left_out)
-    }
+    return {fact for fact in VERSIONS[version].get(section, ()) if not fact.startswith(left_out)}
 
 
 def broken(then: set[str], now: set[str]) -> list[str]:
@@ -75,7 +70,7 @@ def broken(then: set[str], now: set[str]) -> list[str]:
 @pytest.mark.timeout(300)
 def test_nothing_that_was_released_is_gone(section):
     """Every recorded fact about this section still holds."""
-    now = set(surface.read_section(section).splitlines())
+    now = surface.read_section(section)
     assert len(now) > 100
     breaks = {version: broken(recorded(version, section), now) for version in VERSIONS}
     assert breaks == {version: [] for version in VERSIONS}
