@@ -4,6 +4,8 @@ import re
 
 import pytest
 
+from straybit.report.write import load_result
+
 SUITE = """
 import pytest, tenacity
 from straybit import InvalidTrial, Kill, RollingRestart
@@ -48,6 +50,9 @@ def test_loss(cluster, store):
     announce("Restoring the volumes.")
     kill(cluster, store.popitem).expect_recovered()
 
+def test_calm(cluster):
+    cluster.trial().play(watch_s=1)
+
 def test_hidden(cluster, store):
     kill(cluster, lambda: [store.popitem(), store.popitem()])
     assert False
@@ -91,6 +96,14 @@ def test_a_roll_is_told_from_a_restart_of_all_nodes(output):
     assert "recovered from the restart of 3 nodes (one at a time) in " in output
 
 
+def test_a_trial_without_a_fault_reports_its_data(output, project):
+    """Its writes were read back like any others."""
+    assert re.search(r"::test_calm\n  .* without a fault\.\n    \d+ acknowledged .* intact", output)
+    journal = load_result(project / "out")
+    (calm,) = (test for test in journal.tests if test.id.endswith("test_calm"))
+    assert calm.data[0].intact > 0
+
+
 def test_a_failure_begins_with_the_fault_and_the_harm(output):
     """Its numbers follow, once. So do announcements."""
     assert re.search("test_loss _+\nAfter the kill of gossip-2, writes that .* missing", output)
@@ -119,6 +132,7 @@ def test_no_outcome_is_named(output):
     "row",
     [
         r"passed +twice +Kill +intact +[\d.]+ m?s +[\d.]+ m?s",
+        r"passed +calm +- +intact +- .*",
         r"failed +loss +Kill +1 lost +data not restored +[\d.]+ m?s",
         r"error +unproven +Kill +no verdict +- .*",
         r"passed +blind\[None] +Kill +not checked +[\d.]+ m?s +-",
@@ -133,6 +147,6 @@ def test_the_table_claims_only_what_was_seen(output, row):
 def test_the_reports_name_the_longest_outage(project):
     """The page has it for each trial with a workload."""
     page = (project / "out/report.html").read_text()
-    assert page.count("The longest time without a successful write was") == 5
+    assert page.count("The longest time without a successful write was") == 6
     summary = (project / "out/summary.md").read_text()
     assert re.search(r"test_twice.*\| [\d.]+ m?s \| [\d.]+ m?s \|", summary)

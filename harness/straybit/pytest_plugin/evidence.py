@@ -51,11 +51,9 @@ def watch_test(item: pytest.Item, test: ClusterTest, cluster: Cluster) -> Iterat
     yield test.storm_recorder
     trials = test.storm_recorder.other_trials()
     spans = list_spans(trials, test.storm_recorder.other_faults(faults_of(cluster)))
-    has_named_workload = any(
-        data.workload for history in trials.histories for data in check_workloads(history)
-    )
+    has_workload = any(map(check_workloads, trials.histories))
     needs_lines = test.has_failed and not trials.storms  # rounds have their own
-    if not (spans or needs_lines or has_named_workload):
+    if not (spans or needs_lines or has_workload):
         return
     limit = MAX_LINES_IF_FAILED if test.has_failed else MAX_LINES_IF_PASSED
     lines = choose_lines(logs.read(), spans, involved=services_in(trials.made), limit=limit)
