@@ -35,6 +35,12 @@ def test_the_page_has_a_row_for_each_store(tmp_path):
     assert comparison.fill_page(PAGE, [], tmp_path) == PAGE
 
 
+@pytest.mark.parametrize("store", comparison.STORES)
+def test_each_sentence_of_a_promise_links_to_its_source(store):
+    """Nothing in that column may come from memory."""
+    assert re.fullmatch(r"(\[[^].]+\]\(https://\S+\)\. ?)+", comparison.STORES[store]["promise"])
+
+
 def test_the_table_calls_no_promise_broken():
     """A store may never have made it. Rows that were not measured again keep their words."""
     assert "broken" not in comparison.TABLE.search(PAGE)[0]
