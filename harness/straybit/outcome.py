@@ -111,7 +111,7 @@ class Evidence(msgspec.Struct, frozen=True, kw_only=True):
     An alarm that names only a balancer or a link belongs to the run and is not listed here.
     `crashed`: services whose process exited by itself.
     `hung`: no progress within the budget, or a client that had to be killed.
-    `lost`: a request got no answer.
+    `lost`: a request was not served.
     `degraded`: a description of each exceeded budget.
     `recovered`: the system became steady again, however late.
     """
@@ -179,7 +179,7 @@ TABLE: tuple[Row, ...] = (
     Row(Outcome.HANG, "no progress within the time limit", lambda evidence: evidence.hung),
     Row(
         Outcome.DEGRADED,
-        "all data is right, but a request got no answer, the system did not recover in time, "
+        "all data is right, but a request was not served, the system did not recover in time, "
         "or it treats a healthy server as failed",
         lambda evidence: (
             bool(evidence.degraded)

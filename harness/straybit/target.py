@@ -67,6 +67,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     such as "returned another price".
     `noticed_by` names the client's own check that rejected the answer.
     `lost` means that no answer came: the connection broke, or the client stopped waiting.
+    With an `error`, it means that the request was not served, although a server may have answered.
     `hung` means that the client blocked indefinitely and had to be killed.
     `link` is the link that carried the answer, if not the one passed to `drive`.
     `at` is the time, by default now.
@@ -79,6 +80,13 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     hung: bool = False
     link: str = ""
     at: float | None = None
+    error: str = ""
+
+    @property
+    def label(self) -> str:
+        """The request with its error, for the start of a sentence."""
+        request = self.request or "a client"
+        return f"{request} ({self.error})" if self.error else request
 
     @property
     def about(self) -> str:

@@ -4,11 +4,13 @@ import re
 
 import pytest
 
-from straybit import Isolate, Kill, Pause, Restart, Toxic, TrialFailed
+from straybit import Isolate, Kill, Pause, Restart, Step, Storm, Toxic, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
+from straybit.chaos.trial.storm_watcher import StormWatcher
 
 from .memory import NODES, MemoryNode, as_workload, replicas
 
+ROUNDS = 3
 OTHER_FAULTS = [Pause("gossip-1"), Isolate("gossip-1"), Restart("gossip-1")]
 FAULTS = [Kill("gossip-1"), *OTHER_FAULTS, Toxic("latency", "gossip-1:gossip-2", latency=1)]
 
@@ -19,6 +21,11 @@ def during(cluster, action, fault=FAULTS[0], *, watch_s=1):
         action()
     trial.expect_recovered()
     return trial
+
+
+def storm(cluster, *, rounds):
+    with cluster.trial(Storm(plan=[Step(FAULTS[0], for_s=1)], rounds=rounds)):
+        pass
 
 
 def make_read_only(*nodes):
@@ -163,6 +170,45 @@ class TestExpiry:
         """The oldest writes vanish first."""
         with as_workload(simulated, nodes), pytest.raises(TrialFailed, match="keeps_data_for"):
             during(simulated, lambda: None, watch_s=25)
+
+    def test_the_loss_of_the_very_first_write_is_not_called_expiry(self, simulated):
+        """One write shows no order."""
+        nodes = replicas(simulated.clock)
+
+        def lose_the_first():
+            for node in nodes:
+                del node.data[next(iter(node.data))]
+
+        with as_workload(simulated, nodes), pytest.raises(TrialFailed, match="1 of ") as raised:
+            during(simulated, lose_the_first)
+        assert "keeps_data_for" not in str(raised.value)
+
+    @pytest.mark.parametrize("count", [1, 5])
+    def test_a_storm_remembers_the_older_writes_that_are_intact(self, simulated, count):
+        """Its last round only has those in its log that look wrong."""
+        nodes = replicas(simulated.clock)
+
+        class Thief(StormWatcher):
+            def round_ended(self, storm, *_):
+                if len(storm.rounds) == 1 + ROUNDS:
+                    for key in list(nodes[0].data)[40 : 40 + count]:
+                        for node in nodes:
+                            del node.data[key]
+
+        simulated.system.trials.storm_watcher = Thief()
+        message = f"{count} of .* missing"
+        with as_workload(simulated, nodes), pytest.raises(TrialFailed, match=message) as raised:
+            storm(simulated, rounds=ROUNDS)
+        assert "keeps_data_for" not in str(raised.value)
+
+    @pytest.mark.parametrize("lifetime_s", [8, 20, 40])
+    def test_a_storm_recognises_expiry(self, simulated, lifetime_s):
+        """The first round that misses an old write fails."""
+        nodes = replicas(simulated.clock)
+        for node in nodes:
+            node.lifetime_s = lifetime_s
+        with as_workload(simulated, nodes), pytest.raises(TrialFailed, match="keeps_data_for"):
+            storm(simulated, rounds=40)
 
     @pytest.mark.parametrize("lose", [dict.popitem, dict.clear])
     def test_a_loss_in_a_crash_is_not_called_expiry(self, simulated, lose):

@@ -138,7 +138,7 @@ def time_out_once(nodes, stored_on):
 def test_replicas_of_one_log_must_agree_on_a_write_that_timed_out(simulated):
     """No acknowledged write is missing."""
     nodes = replicas(simulated.clock)
-    message = "replicas differ: 1 unanswered write is missing on gossip-3, but stored on others"
+    message = "replicas differ: 1 unacknowledged write is missing on gossip-3, but stored on others"
     with as_workload(simulated, nodes, replicates_one_log=True):
         with pytest.raises(TrialFailed, match=message):
             hold(simulated, lambda: time_out_once(nodes, nodes[:2]))

@@ -126,6 +126,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `was_outage` means that every write during the faults has failed.
     `own_data` says how much was checked of the data that straybit has not written.
     `promises` are those about messages.
+    `harmed_stores` are those with lost or wrong data, if there were several stores.
     """
 
     summary: str
@@ -136,6 +137,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     hot_keys: HotKeyCheck | None = None
     own_data: str = ""
     promises: tuple[PromiseCheck, ...] = ()
+    harmed_stores: tuple[str, ...] = ()
 
     @property
     def was_read(self) -> bool:

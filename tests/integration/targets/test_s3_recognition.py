@@ -25,3 +25,21 @@ def test_a_server_may_speak_s3_only_to_signed_requests():
             application=SimpleNamespace(model=model), published=lambda *_: server.server_address
         )
         assert find_s3_port(services, "store", print) == S3Hint("KEY", "SECRET", 8080, "north")
+
+
+class OtherProtocol(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.wfile.write(b"-ERR unknown command\r\n")
+
+
+def test_a_server_of_another_protocol_is_not_called_silent():
+    """It has answered with an error."""
+    model = {"services": {"store": {"ports": [{"target": 6379}]}}}
+    lines = []
+    with HTTPServer(("127.0.0.1", 0), OtherProtocol) as server:
+        threading.Thread(target=server.handle_request, daemon=True).start()
+        services = SimpleNamespace(
+            application=SimpleNamespace(model=model), published=lambda *_: server.server_address
+        )
+        assert find_s3_port(services, "store", lines.append) is None
+    assert lines == ["store:6379 answered, but not in plain HTTP."]

@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import docker
 import psutil
@@ -50,6 +51,22 @@ def test_no_engine_is_one_line(monkeypatch, tmp_path):
         match="no Docker engine answers at unix:///.*; start it, or name another in DOCKER",
     ):
         find_engine()
+
+
+def test_an_engine_that_fails_is_not_called_absent(monkeypatch):
+    """The message quotes its error."""
+
+    class Failing(BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(500)
+            self.end_headers()
+            self.wfile.write(b'{"message": "still starting"}')
+
+    with HTTPServer(("127.0.0.1", 0), Failing) as server:
+        threading.Thread(target=server.handle_request, daemon=True).start()
+        monkeypatch.setenv("DOCKER_HOST", f"tcp://127.0.0.1:{server.server_port}")
+        with pytest.raises(EngineError, match="answers with an error: still starting"):
+            find_engine()
 
 
 def test_no_permission_has_its_own_message(monkeypatch, tmp_path):

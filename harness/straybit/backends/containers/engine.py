@@ -194,9 +194,7 @@ def find_engine() -> Engine:
         )
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
-        raise EngineError(
-            _explain_no_connection(address.host, _message_of(error)), _message_of(error)
-        ) from None
+        raise EngineError(_explain_no_connection(address.host, error), _message_of(error)) from None
     return Engine(client, address.host)
 
 
@@ -377,7 +375,11 @@ def _kill(client: subprocess.Popen[str]) -> None:
         os.killpg(client.pid, signal.SIGKILL)
 
 
-def _explain_no_connection(host: str, reason: str) -> str:
+def _explain_no_connection(host: str, error: Exception) -> str:
+    for cause in (error, error.__cause__):
+        if isinstance(cause, docker.errors.APIError):
+            return f"the Docker engine at {host} answers with an error: {_message_of(cause)}"
+    reason = _message_of(error)
     if "Not supported URL scheme http+docker" in reason:
         return (
             "the Python package docker is too old for requests 2.32 and newer; "

@@ -70,6 +70,17 @@ def time_to_available(history: TrialHistory, *, until: float) -> float | None:
     return None if None in times else max(filter(None, times), default=None)
 
 
+def find_unavailable(history: TrialHistory) -> Iterator[StoreLog]:
+    """Yield the stores that took no writes within the limit of `expect_available`."""
+    if history.available_within_s is None or history.reverted is None:
+        return
+    for store in write_logs(history):
+        if spared_nodes(history, store):
+            after_s = check_availability(history, store, until=history.reverted).after_s
+            if after_s is None or after_s > history.available_within_s:
+                yield store
+
+
 def has_every_write_failed(history: TrialHistory, store: StoreLog) -> bool:
     """Return whether writes failed during some fault, and none was acknowledged while it lasted."""
     for period in history.periods:

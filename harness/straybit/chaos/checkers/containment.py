@@ -37,4 +37,4 @@ def describe_unchecked(record: records.Trial, findings: TrialFindings) -> Iterat
         yield from findings.history.away
     for service in findings.hung:
         if not findings.spread.is_receiver(service):
-            yield f"{service} does not answer"
+            yield findings.final_state.why_unknown(service)

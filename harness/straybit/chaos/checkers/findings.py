@@ -24,7 +24,7 @@ from straybit.chaos.checkers.recovery import (
 from straybit.chaos.checkers.rot import RotFindings, with_restarts
 from straybit.chaos.checkers.spread import Spread
 from straybit.chaos.history.operations import TrialStage
-from straybit.chaos.history.records import TESTS_OWN_PROBE, TrialHistory
+from straybit.chaos.history.records import TESTS_OWN_PROBE, StateReading, TrialHistory
 from straybit.chaos.steady import MAX_PROBLEMS_SHOWN
 from straybit.journal.records import Detection
 
@@ -144,16 +144,29 @@ class TrialFindings:
         return tuple(service for service in exited if service not in refusing)
 
     @cached_property
+    def final_state(self) -> StateReading:
+        """The reading that says which services are `unresponsive`, and why."""
+        after_recovery = self.history.last_state(TrialStage.RECOVERY)
+        if after_recovery.unresponsive:
+            return after_recovery
+        return self.history.last_state(TrialStage.AFTERSHOCK)
+
+    @cached_property
     def unresponsive(self) -> tuple[str, ...]:
         """The services that never told their state again."""
-        after_recovery = self.history.last_state(TrialStage.RECOVERY)
-        after_aftershock = self.history.last_state(TrialStage.AFTERSHOCK)
-        silent = after_recovery.unresponsive or after_aftershock.unresponsive
+        silent = self.final_state.unresponsive
         refusals = [rot for rot in self.rots if rot.refusal]
         if any(rot.latest.is_down for rot in refusals):  # the others may need that node
             return ()
         refusing = {rot.node for rot in refusals}
         return tuple(service for service in silent if service not in refusing)
+
+    @property
+    def silent(self) -> list[str]:
+        """The unresponsive services that are not known to lag, or to fail with an error."""
+        state = self.final_state
+        explained = {*state.lagging, *state.errors}
+        return [service for service in self.unresponsive if service not in explained]
 
     @cached_property
     def hung(self) -> tuple[str, ...]:

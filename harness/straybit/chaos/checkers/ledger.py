@@ -25,6 +25,8 @@ from straybit.chaos.workload.values import value_of
 
 MIN_EXPIRY_STEPS = 3
 """How many reads of one node must each lack further writes before that looks like expiry."""
+MIN_EXPIRED_WRITES = 3
+"""Fewer lost writes show no order: they may be the oldest by chance."""
 
 
 class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
@@ -41,7 +43,7 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     changed_on: tuple[str, ...] = ()
     """The nodes that returned a changed one."""
     split: tuple[Operation, ...] = ()
-    """The writes without an answer that only some replicas of one log have."""
+    """The unacknowledged writes that only some replicas of one log have."""
     split_on: tuple[str, ...] = ()
     """The replicas that lack one of those."""
     unverified: tuple[Operation, ...] = ()
@@ -164,11 +166,14 @@ def _compare(store: StoreLog) -> LedgerFindings:
 
 def _has_lost_oldest(store: StoreLog, gone: Collection[str]) -> bool:
     """A crash may also lose the oldest writes, but all at once, and all up to the fault."""
-    if not gone or store.layout.keeps_data_s is not None:
+    layout = store.layout
+    if len(gone) < MIN_EXPIRED_WRITES or layout.keeps_data_s is not None:
         return False
     newest_began = max(store.puts[key].began for key in gone)
     kept = [write for key, write in store.promised.items() if key not in gone]
     if any(write.ended < newest_began for write in kept):
+        return False
+    if layout.oldest_swept_at is not None and layout.oldest_swept_at < newest_began:
         return False
     if any(write.stage is TrialStage.BASELINE for write in kept):
         return True
@@ -194,12 +199,9 @@ def fault_began_at(history: TrialHistory) -> float:
     return min((period.began for period in history.periods), default=history.start)
 
 
-def describe_problems(
-    ledger: LedgerFindings, fault_at: float, *, names_store: bool = False
-) -> list[str]:
+def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
     """Return a line for the lost writes, the changed ones, and those that could not be read."""
-    every_node = f"every node of {ledger.store}" if names_store else "every node"
-    lost_on = ", ".join(ledger.lost_on) or every_node
+    lost_on = ", ".join(ledger.lost_on) or "every node"
     changed_on = ", ".join(ledger.changed_on)
     error = next(iter(ledger.unreadable.values()), "")
     changed = [write for write in ledger.changed if write.is_ok]
@@ -220,8 +222,9 @@ def describe_problems(
             )
     if ledger.split:
         count = len(ledger.split)
+        subject = "write is" if count == 1 else "writes are"
         lines.append(
-            f"the replicas differ: {count} unanswered {'write is' if count == 1 else 'writes are'} "
+            f"the replicas differ: {count} unacknowledged {subject} "
             f"missing on {', '.join(ledger.split_on)}, but stored on others: "
             f"{describe_origin(ledger.split, fault_at)}"
         )

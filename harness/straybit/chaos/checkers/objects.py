@@ -189,6 +189,7 @@ def _as_answer(operation: Operation, *, is_other_store: bool) -> Answer:
         lost=reply.is_lost or is_unserved,
         link=operation.link,
         at=operation.ended,
+        error=reply.error if is_unserved or reply.is_cut_short else "",
     )
 
 

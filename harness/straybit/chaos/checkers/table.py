@@ -52,7 +52,7 @@ def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
     if findings.crashed or findings.unresponsive:
         yield _describe_failed_services(findings)
     for answer in findings.clients.hung:
-        yield f"{answer.request or 'a client'} waited for an answer until it was killed"
+        yield f"{answer.label} waited for an answer until it was killed"
 
 
 def exceeded_budgets(findings: TrialFindings) -> Iterator[str]:
@@ -134,24 +134,25 @@ def explain_outcome(findings: TrialFindings) -> tuple[str, str]:
 def _describe_unanswered(answer: Answer, history: TrialHistory) -> str:
     own = [operation.answer for operation in all_answers(history) if operation.is_tests_own]
     if answer not in own:
-        return f"{answer.request or 'a client'} got no answer"
+        return f"{answer.label} {'failed' if answer.error else 'got no answer'}"
     return (
         f"{sum(other.lost for other in own)} of {len(own)} requests of the test got no answer "
-        f"or a server error; the first was {answer.request}"
+        f"or a server error; the first was {answer.label}"
     )
 
 
 def _describe_failed_services(findings: TrialFindings) -> str:
     history = findings.history
-    silent = findings.unresponsive
-    lagging = [service for service in silent if service in history.states[-1].lagging]
-    if lagging and not findings.crashed:
-        return f"{', '.join(lagging)} fell behind and did not catch up"
+    state = findings.final_state
+    running = [service for service in findings.unresponsive if service not in findings.crashed]
     parts = []
     if findings.crashed:
         parts.append(f"{', '.join(findings.crashed)} exited")
-    if silent:
-        parts.append(f"{', '.join(silent)} stopped responding")
+    if findings.silent:
+        parts.append(f"{', '.join(findings.silent)} stopped responding")
+    if lagging := [service for service in running if service in state.lagging]:
+        parts.append(f"{', '.join(lagging)} fell behind and did not catch up")
+    parts += [state.why_unknown(service) for service in running if service in state.errors]
     if exit := next((exit for exit in history.exits if exit.words), None):
         parts.append(f'the last log line of {exit.service}: "{exit.words}"')
     return "; ".join(parts)

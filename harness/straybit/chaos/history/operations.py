@@ -228,6 +228,8 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     """In a storm, the event from which writes end too late for this round. The next has them."""
     swept: int = 0
     """How many keys of earlier rounds were read and found intact, and so are not in the log."""
+    oldest_swept_at: float | None = None
+    """When the oldest write of those keys ended, if they were written once."""
     last_audit: int | None = None
     """The event with which the last reading of all writes through every node began."""
     overdue_from: int | None = None

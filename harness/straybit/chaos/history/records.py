@@ -162,11 +162,13 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     missing: tuple[Damage, ...] = ()
     """What services lack, but may still get back from their peers."""
     silent: tuple[str, ...] = ()
-    """The services whose values are unknown, because they do not answer or are behind."""
+    """The services whose values are unknown, because they do not answer, fail or are behind."""
     lagging: tuple[str, ...] = ()
     """The subset of `silent` that answers, but is behind."""
     down: tuple[str, ...] = ()
     """The subset of `silent` that the test itself has stopped or cut off."""
+    errors: dict[str, str] = {}
+    """Why the state of some of `silent` could not be read."""
 
     @property
     def unresponsive(self) -> tuple[str, ...]:
@@ -177,10 +179,13 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     def problems(self) -> tuple[str, ...]:
         """A line for each reason why a system with this state has not recovered."""
         lines = [str(damage) for damage in (*self.wrong, *self.missing)]
-        for service in self.unresponsive:
-            problem = "is behind" if service in self.lagging else "does not answer"
-            lines.append(f"{service} {problem}")
-        return tuple(lines)
+        return (*lines, *map(self.why_unknown, self.unresponsive))
+
+    def why_unknown(self, service: str) -> str:
+        """Return a line about a service of `silent`."""
+        if service in self.errors:
+            return f"{service} cannot be checked: {self.errors[service]}"
+        return f"{service} is behind" if service in self.lagging else f"{service} does not answer"
 
 
 class RecoveryStart(msgspec.Struct, frozen=True, kw_only=True):

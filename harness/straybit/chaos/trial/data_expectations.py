@@ -9,6 +9,7 @@ from straybit.chaos.checkers.data.catalog import check_workloads
 from straybit.chaos.checkers.ledger import fault_began_at, write_logs
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
 from straybit.chaos.history.records import TrialHistory
@@ -78,6 +79,7 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
                 "call expect_available at the end of the `with` block"
             )
         failure += f", expected within {within_s:g} s of the fault"
+        failure = about_store(history, store.layout.name, failure)
         if availability.last_error:
             failure += f"\nThe last error: {availability.last_error}"
         if excuse:

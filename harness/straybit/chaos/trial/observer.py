@@ -255,6 +255,7 @@ class Observer:
             hung=bool(answer.hung),
             link=answer.link or link,
             at=at,
+            error=str(answer.error or ""),
         )
         self.history.answers.append(ClientAnswer(stage, answer))
 

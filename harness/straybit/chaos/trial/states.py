@@ -13,11 +13,21 @@ class Lacking(dict[str, object]):
     """The state of a service that lacks these facts. They are lost unless it gets them back."""
 
 
+class Unreadable(dict[str, object]):
+    """The state of a service that was asked in vain. It may have answered with this `error`."""
+
+    def __init__(self, error: str) -> None:
+        super().__init__()
+        self.error = error
+
+
 def differences(baseline: State, current: State) -> Iterator[Damage]:
     """Yield every fact that differs from the baseline. New and silent services are skipped."""
     for service, facts in current.items():
         expected = baseline.get(service)
-        if facts is None or expected is None or facts == expected or isinstance(facts, Late):
+        if facts is None or expected is None or facts == expected:
+            continue
+        if isinstance(facts, Late | Unreadable):
             continue
         if isinstance(facts, Lacking):
             for fact, value in facts.items():
@@ -33,8 +43,9 @@ def differences(baseline: State, current: State) -> Iterator[Damage]:
 
 
 def silent_services(baseline: State, current: State) -> tuple[str, ...]:
-    """Return the services that do not answer or are behind."""
-    return tuple(service for service in baseline if isinstance(current.get(service), Late | None))
+    """Return the services that do not answer, cannot be read or are behind."""
+    unknown = Late | Unreadable | None
+    return tuple(service for service in baseline if isinstance(current.get(service), unknown))
 
 
 def compare_states(
@@ -57,5 +68,10 @@ def compare_states(
         wrong=tuple(damage for damage in damages if not damage.is_missing),
         missing=tuple(damage for damage in damages if damage.is_missing),
         silent=silent,
-        lagging=tuple(service for service in silent if current.get(service) is not None),
+        lagging=tuple(service for service in silent if isinstance(current.get(service), Late)),
+        errors={
+            service: facts.error
+            for service, facts in current.items()
+            if isinstance(facts, Unreadable)
+        },
     )

@@ -32,6 +32,8 @@ def describe_unexpected(
     effect = describe_outcome(record.outcome, count or 1)
     if record.outcome is Outcome.DEGRADED and findings.stays_broken:
         effect = "left the system broken"
+    if record.outcome is Outcome.HANG and not (findings.silent or findings.clients.hung):
+        effect = "left a service broken"
     if findings.has_lost_writes and not record.receipts:
         effect = "damaged data that the system had acknowledged"
     lines = [f"{subject} {effect} ({record.outcome}).", record.why]

@@ -6,6 +6,7 @@ import math
 from functools import partial
 
 from straybit.chaos.checkers.ledger import fault_began_at
+from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.history.records import WORKLOAD_PROBE, WRITE_PROBE
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.observer import Observer
@@ -32,7 +33,8 @@ def write_probes(observer: Observer) -> list[HealthProbe]:
     def refusals(workload: Workload) -> list[str]:
         is_whole = not (observer.cut_off() or observer.subject.stopped())
         duties = workload.steady_duties(fault_began_at(observer.history), is_whole=is_whole)
-        return find_unmet(duties, observer.subject.clock)
+        problems = find_unmet(duties, observer.subject.clock)
+        return [about_store(observer.history, workload.layout.name, line) for line in problems]
 
     return [HealthProbe(WRITE_PROBE, partial(refusals, one)) for one in _probing(observer)]
 

@@ -267,6 +267,7 @@ def layout_for_next_round(layout: StoreLayout, *, first_event: int) -> StoreLayo
         first_event=first_event,
         owed_until=None,
         swept=0,
+        oldest_swept_at=None,
         last_audit=None,
         overdue_from=None,
         left_down=(),

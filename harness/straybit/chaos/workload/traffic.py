@@ -153,7 +153,10 @@ def read_repeatedly(read: Callable[[], Reply], count: int) -> bool:
 
 def describe_reply(reply: Reply) -> str:
     """Return the status and the code of a request that has failed."""
-    return f"{reply.status or 'no reply'} {reply.code or reply.noticed_by}"
+    if reply.is_cut_short:
+        return reply.error
+    status = reply.status or ("an unreadable reply" if reply.noticed_by else "no reply")
+    return f"{status} {reply.code or reply.noticed_by}"
 
 
 def _is_unsupported(reply: Reply) -> bool:

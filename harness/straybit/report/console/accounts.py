@@ -7,6 +7,7 @@ from functools import partial
 
 import msgspec
 
+from straybit.chaos.checkers.culprits import DATA_RISKS, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.risks import find_risks
@@ -25,6 +26,7 @@ class Account(msgspec.Struct, frozen=True, kw_only=True):
     `limit_s` is the time that the test has asserted for the recovery.
     `recovery` has a few words for a table, if the system did not recover or was not timed.
     `notes` qualify the sentence, and `evidence` supports it.
+    Among several stores, `harmed_stores` have lost or wrong data, and `broken_stores` other harm.
     """
 
     faults: str
@@ -39,6 +41,8 @@ class Account(msgspec.Struct, frozen=True, kw_only=True):
     recovery: str = ""
     notes: tuple[str, ...] = ()
     evidence: tuple[str, ...] = ()
+    harmed_stores: tuple[str, ...] = ()
+    broken_stores: tuple[str, ...] = ()
 
 
 def account_for_trial(
@@ -65,6 +69,8 @@ def account_for_trial(
         recovery=_name_recovery(record.phases.recovered_s, findings),
         notes=(*filter(None, notes), *_notable_effects(history)),
         evidence=tuple(evidence),
+        harmed_stores=tuple(stores_behind(findings, DATA_RISKS.intersection(risks))),
+        broken_stores=tuple(stores_behind(findings, set(risks) - DATA_RISKS)),
     )
 
 
@@ -72,9 +78,10 @@ def account_for_repair(recovery: records.Recovery, history: TrialHistory) -> Acc
     """Return the account of a `cluster.expect_recovery`."""
     account = _with_faults(history)
     findings = TrialFindings(history)
+    broken = stores_behind(findings, [Risk.NO_RECOVERY]) if recovery.took_s is None else []
     fate = "did not recover" if recovery.took_s is None else "worked again"
     risks = {risk for data in findings.data for risk in data.find_risks()}
-    sentence = f"After the test's repair, the cluster {fate}"
+    sentence = f"After the test's repair, {join_phrases(broken) or 'the cluster'} {fate}"
     if risks:
         sentence = summarize_harm(findings, find_risks(findings, recovery.budget_s))
     if recovery.took_s is not None and not recovery.is_in_time:
@@ -88,6 +95,7 @@ def account_for_repair(recovery: records.Recovery, history: TrialHistory) -> Acc
         limit_s=recovery.budget_s,
         recovery="incomplete" if recovery.took_s is None else "",
         notes=tuple(filter(None, [why_unconfirmed(history), *history.effects])),
+        broken_stores=tuple(broken),
     )
 
 

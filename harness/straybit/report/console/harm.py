@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.keys.harm import Harm, check_keys
 from straybit.chaos.checkers.keys.logs import hot_key_logs
 from straybit.journal.data_checks import DataCheck
 from straybit.report.suite.lanes import WriteCounts
-from straybit.report.suite.wording import join_phrases, name_faults
+from straybit.report.suite.wording import in_stores, join_phrases, name_faults
 
 
 def summarize_harm(findings: TrialFindings, risks: Collection[Risk]) -> str:
@@ -25,22 +26,30 @@ def after_faults(findings: TrialFindings, clause: str) -> str:
     return f"After {faults}, {clause}" if faults else f"Without a fault from straybit, {clause}"
 
 
+def _where(findings: TrialFindings, risk: Risk) -> str:
+    return in_stores(stores_behind(findings, [risk]))
+
+
+def _who(findings: TrialFindings, risk: Risk) -> str:
+    return join_phrases(stores_behind(findings, [risk])) or "the cluster"
+
+
 def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
     if Risk.LOST_WRITES in risks:
         old = " (old ones too)" if Risk.LOST_OLD_DATA in risks else ""
         yield _describe_loss(findings) + old
     elif Risk.LOST_OLD_DATA in risks:
-        yield "data that had been stored earlier was missing"
+        yield f"data that had been stored earlier was missing{_where(findings, Risk.LOST_OLD_DATA)}"
     may_only_lack = findings.rot_harm and not any(rot.has_changed_data for rot in findings.rots)
     if Risk.WRONG_DATA in risks and Risk.SPREAD not in risks and may_only_lack:
-        yield "a read did not return what had been stored"
+        yield f"a read did not return what had been stored{_where(findings, Risk.WRONG_DATA)}"
     elif Risk.WRONG_DATA in risks:
         is_unreported = not (findings.detections or findings.history.missing_logs)
         fate = "spread to other nodes" if Risk.SPREAD in risks else "was stored or returned"
         remark = " (straybit saw no node or client report it)" if is_unreported else ""
-        yield f"wrong data {fate}{remark}"
+        yield f"wrong data {fate}{_where(findings, Risk.WRONG_DATA)}{remark}"
     elif Risk.SPREAD in risks:
-        yield "the damage spread to other nodes"
+        yield f"the damage spread to other nodes{_where(findings, Risk.SPREAD)}"
 
 
 def _describe_loss(findings: TrialFindings) -> str:
@@ -49,20 +58,23 @@ def _describe_loss(findings: TrialFindings) -> str:
     usual = (data for data in findings.data if Risk.LOST_WRITES in data.find_risks())
     checks = [data.add_to(empty, ReportContext(zero=0)) for data in usual if not data.workload]
     counts = WriteCounts.of(checks)
+    store = _who(findings, Risk.LOST_WRITES)
     if counts.lost:
-        return f"{counts.noun} that the cluster had acknowledged were missing"
+        return f"{counts.noun} that {store} had acknowledged were missing"
     harms = {harm for log in hot_key_logs(findings.history) for harm in check_keys(log).harm}
     if kinds := [harm for harm in Harm if harm in harms - {Harm.INVENTED}]:
-        return f"some keys {' or '.join(kinds)}"
-    return f"the cluster contradicted itself about some {counts.noun}"
+        return f"some keys{_where(findings, Risk.LOST_WRITES)} {' or '.join(kinds)}"
+    return f"{store} contradicted itself about some {counts.noun}"
 
 
 def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
     if Risk.CRASH in risks:
-        yield f"{', '.join(findings.crashed)} crashed"
+        yield f"{', '.join(findings.crashed)} crashed{_where(findings, Risk.CRASH)}"
     if Risk.NO_FAILOVER in risks:
-        yield "no other node took over the writes in time"
+        yield f"no other node{_where(findings, Risk.NO_FAILOVER)} took over the writes in time"
     if Risk.LATE_RECOVERY in risks:
-        yield "the recovery took longer than its budget"
-    if Risk.NO_RECOVERY in risks:
-        yield "the cluster did not fully recover" if findings.stays_broken else "a request hung"
+        yield f"the recovery{_where(findings, Risk.LATE_RECOVERY)} took longer than its budget"
+    if Risk.NO_RECOVERY in risks and findings.clients.hung and not findings.stays_broken:
+        yield "a request hung"
+    elif Risk.NO_RECOVERY in risks:
+        yield f"{_who(findings, Risk.NO_RECOVERY)} did not fully recover"

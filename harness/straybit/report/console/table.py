@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from rich.console import Console
@@ -22,6 +22,7 @@ from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.outage import longest_outage_s
 from straybit.report.suite.promises import mixed_trials
 from straybit.report.suite.story import ReportedTest
+from straybit.report.suite.wording import in_stores
 
 MAX_CELL_WIDTH = 44
 UNKNOWN = "-"
@@ -54,7 +55,7 @@ def row_of(test: ReportedTest, status: str) -> Row:
         result=status,
         test=name.removeprefix("test_").replace("_", " "),  # so that it can wrap
         fault=gate.quote(", ".join(dict.fromkeys(faults))) or UNKNOWN,
-        data=", ".join(_describe_damage(test, counts)) or unharmed,
+        data=_describe_harm(test, counts) or unharmed,
         recovery=_describe_recovery(test) if has_verdict else UNKNOWN,
         longest_outage=UNKNOWN if outage_s is None else seconds(outage_s),
     )
@@ -64,18 +65,27 @@ def _has_failed_round(test: ReportedTest) -> bool:
     return any(one.verdict is RoundVerdict.FAILED for storm in test.storms for one in storm.rounds)
 
 
-def _describe_damage(test: ReportedTest, counts: WriteCounts) -> Iterator[str]:
+def _describe_harm(test: ReportedTest, counts: WriteCounts) -> str:
+    parts = []
+    if damage := _describe_damage(test, counts):
+        stores = [store for account in test.accounts for store in account.harmed_stores]
+        parts.append(damage + in_stores([*counts.harmed_stores, *stores]))
+    if counts.unread_keys or any(account.has_unread_data for account in test.accounts):
+        parts.append("some unreadable")
+    return ", ".join(parts)
+
+
+def _describe_damage(test: ReportedTest, counts: WriteCounts) -> str:
     risks = {risk for account in test.accounts for risk in account.risks}
     is_wrong = Risk.WRONG_DATA in risks
     is_lost = bool(risks & {Risk.LOST_WRITES, Risk.LOST_OLD_DATA})
     if counts.lost:
-        yield f"{counts.lost:,} {'changed' if is_wrong and not is_lost else 'lost'}"
-    elif _harm_to_keys(test) == {Harm.LOST} and not is_wrong:
-        yield f"{counts.harmed_keys:,} lost"
-    elif is_wrong or is_lost or counts.harmed_keys:
-        yield "wrong" if is_wrong else "damaged"
-    if counts.unread_keys or any(account.has_unread_data for account in test.accounts):
-        yield "some unreadable"
+        return f"{counts.lost:,} {'changed' if is_wrong and not is_lost else 'lost'}"
+    if _harm_to_keys(test) == {Harm.LOST} and not is_wrong:
+        return f"{counts.harmed_keys:,} lost"
+    if is_wrong:
+        return "wrong"
+    return "damaged" if is_lost or counts.harmed_keys else ""
 
 
 def _harm_to_keys(test: ReportedTest) -> set[str]:
@@ -106,7 +116,10 @@ def _describe_recovery(test: ReportedTest) -> str:
     parts += [risk for risk in (Risk.CRASH, Risk.NO_FAILOVER) if risk in risks]
     if Risk.LATE_RECOVERY in risks:
         parts.append("late")
-    return ", ".join(parts)
+    if test.accounts and test.accounts[-1].is_repair and not test.accounts[-1].recovery:
+        return ", ".join(parts)
+    broken = (store for account in test.accounts for store in account.broken_stores)
+    return ", ".join(parts) + in_stores(broken)
 
 
 def draw_table(rows: Sequence[Row], *, width: int, has_colours: bool = False) -> list[str]:

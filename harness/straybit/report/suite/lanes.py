@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from straybit.journal.data_checks import DataCheck, LaneKind, WriteLane
+from straybit.report.suite.wording import in_stores
 
 
 def join_lanes(checks: Iterable[DataCheck]) -> list[WriteLane]:
@@ -45,6 +46,7 @@ class WriteCounts:
     harmed_keys: int
     unread_keys: int
     noun: str = "writes"
+    harmed_stores: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, checks: Sequence[DataCheck], *, each_once: bool = False) -> WriteCounts:
@@ -64,6 +66,7 @@ class WriteCounts:
             intact_keys=sum(keys.intact for keys in mixed),
             harmed_keys=sum(keys.harmed for keys in mixed),
             unread_keys=sum(keys.unread for keys in mixed),
+            harmed_stores=tuple(store for check in checks for store in check.harmed_stores),
         )
 
     def __str__(self) -> str:
@@ -76,6 +79,8 @@ class WriteCounts:
         if not parts:
             return "no data was checked"
         text = "; ".join(parts)
+        if self.harmed_stores:
+            text += f"; the harm was{in_stores(self.harmed_stores)}"
         if self.unchecked:
             faults = "1 fault" if self.unchecked == 1 else f"{self.unchecked} faults"
             text += f"; no data was checked after {faults}"

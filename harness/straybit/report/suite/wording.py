@@ -55,6 +55,12 @@ def join_phrases(phrases: Sequence[str]) -> str:
     return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
 
 
+def in_stores(stores: Iterable[str]) -> str:
+    """Return ` in a and b`, to follow some harm. It is empty without stores."""
+    names = join_phrases(list(dict.fromkeys(stores)))
+    return f" in {names}" if names else ""
+
+
 def _name_flip(change: str, senders: str, receivers: str) -> str:
     way = (
         f"between two nodes of {senders}"

@@ -9,6 +9,8 @@ from contextlib import ExitStack, closing, suppress
 from typing import ClassVar, TypeVar, cast
 
 from straybit.backends.processes.host import ProcessHost
+from straybit.chaos.trial.states import Unreadable
+from straybit.chaos.workload.recorder import describe_error
 from straybit.search.systems.clients import Client
 from straybit.search.systems.history import Contents, History, compare_stamps
 from straybit.search.systems.programs import Program
@@ -170,22 +172,24 @@ class Replicated(System, ABC):
                 self._required_position = self._history.ledger.mark()
                 self._history.record(key, value, self.write)
             return [*self.use()]
-        except OSError:
-            return [Answer(request="a client's request", lost=True)]
+        except OSError as error:
+            return [Answer(request="a client's request", lost=True, error=describe_error(error))]
 
     def state(self) -> State:
         """Return each server's view, and the keys whose values are wrong."""
         held: dict[str, Contents] = {}
         state: dict[str, Mapping[str, object] | None] = dict.fromkeys(self.servers)
         for name in self.servers:
-            with suppress(OSError):
+            try:
                 if name in (self.holders or self.servers):
                     held[name] = self.read(name)
                 state[name] = self.view(name)
+            except OSError as error:
+                state[name] = Unreadable(describe_error(error))
 
         for name, contents in held.items():
             view = state[name]
-            if view is None:
+            if view is None or isinstance(view, Unreadable):
                 continue
             wrong = self._history.compare(contents) or compare_stamps(contents, [*held.values()])
             if wrong or self._history.position(contents) >= self._required_position:

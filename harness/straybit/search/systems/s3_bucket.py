@@ -115,7 +115,9 @@ class BucketClient(S3):
             return f"the bucket {name} exists already; name a new one, or none"
         if reply.code in ("ParamValidationError", "InvalidBucketName"):
             return f"{name!r} is not a valid name for a bucket; name another one, or none"
-        if reply.is_lost:
+        if reply.code == "SSLError":
+            return f"the TLS handshake with {self.url} failed; check the scheme and the certificate"
+        if reply.is_lost and not reply.is_cut_short:
             return (
                 f"nothing answers at {self.url} ({reply.code}); "
                 "start the server, or correct the address"

@@ -497,5 +497,6 @@ def describe_failure(answers: Iterable[Answer]) -> str:
     """Describe the first failure in a traffic run. Return "" if the run passed."""
     for answer in answers:
         if _has_failed(answer):
-            return f"{answer.request} {answer.wrong or 'failed'}".strip()
+            subject = answer.label if answer.error else answer.request
+            return f"{subject} {answer.wrong or 'failed'}".strip()
     return ""

@@ -51,7 +51,7 @@ class Compose(msgspec.Struct, frozen=True):
     `traffic` replaces the command in `x-straybit`:
     it exercises the application once, and waits for the result.
     It may return a list of `straybit.target.Answer`.
-    An exception means that a request got no answer.
+    An exception means that a request was not served.
     """
 
     file: str | Path
@@ -200,7 +200,7 @@ def _run_in_containers(services: ComposeServices, commands: Mapping[str, str]) -
         try:
             services.shell(service, command, key="traffic")
         except BackendError as error:
-            return [Answer(request=f"the traffic ({error})", lost=True)]
+            return [Answer(request="the traffic", lost=True, error=str(error))]
     return []
 
 
@@ -211,8 +211,8 @@ def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answe
             return []
         answers = list(returned) if isinstance(returned, Iterable) else [returned]
     except Exception as error:
-        request = gate.mask(f"the traffic ({type(error).__name__}: {error})")
-        return [Answer(request=request, lost=True)]
+        reason = gate.mask(f"{type(error).__name__}: {error}")
+        return [Answer(request="the traffic", lost=True, error=reason)]
     if not all(isinstance(answer, Answer) for answer in answers):
         raise TargetError(
             "the function for the traffic must return nothing, or a list of straybit.target.Answer"
@@ -239,4 +239,4 @@ def _run_command(runner: CommandRunner) -> list[Answer]:
     reason = gate.mask(failure.what)
     if failure.silent:
         return [Answer(request="", wrong=f"the traffic {reason}")]
-    return [Answer(request=f"the traffic ({reason})", lost=True, hung=hung)]
+    return [Answer(request="the traffic", lost=True, hung=hung, error=reason)]

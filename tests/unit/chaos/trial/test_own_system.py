@@ -9,6 +9,7 @@ import pytest
 
 from straybit import BitFlip, InvalidTrial, TrialFailed
 from straybit.chaos.errors import UnknownCheckError
+from straybit.chaos.trial.states import Unreadable
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import replay_command
 from straybit.target import Answer, Late, Notice, System
@@ -153,6 +154,32 @@ def test_a_service_that_was_silent_before_the_flip_proves_nothing(shop):
         trial(shop),
     ):
         pass
+
+
+def test_a_service_that_answers_with_an_error_is_not_called_silent(shop):
+    """Every failure quotes that error."""
+    shop.state = after_the_flip(shop, {"till": {"price": 5}}, {"till": Unreadable("LOADING")})
+    one = trial(shop)
+    with pytest.raises(TrialFailed) as raised:
+        one.play()
+    assert str(raised.value).startswith(
+        "The corrupted message left a service broken (HANG).\ntill cannot be checked: LOADING\n"
+    )
+    for expect in (one.expect_recovered, one.expect_contained):
+        with pytest.raises(TrialFailed, match="till cannot be checked: LOADING") as raised:
+            expect()
+        assert "not answer" not in str(raised.value)
+
+
+def test_a_request_that_ends_with_an_error_is_not_called_unanswered(shop):
+    """The reason quotes that error."""
+
+    def drive(link):
+        shop.backend.proxy.flow()
+        return [Answer(request="GET /price", lost=True, error="503 Busy")]
+
+    shop.drive = drive
+    assert trial(shop).play().why == "GET /price (503 Busy) failed"
 
 
 @pytest.mark.parametrize("after", [{"till": None}, {}])

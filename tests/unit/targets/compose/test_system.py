@@ -10,6 +10,7 @@ from straybit.backends import BackendError
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
+from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.target import Answer
@@ -93,6 +94,17 @@ def test_the_log_of_a_bystander_is_not_missed(shop, system):
     assert system.missing_logs(["queue"], "md5") == []
 
 
+def test_the_error_of_a_state_command_is_kept(shop, system):
+    """The server has answered, so it must not be called silent."""
+
+    def refuse(*_, **__):
+        raise BackendError("`state` failed in db: LOADING")
+
+    shop.shell = refuse
+    reading = compare_states(system.golden(), system.state())
+    assert reading.problems == ("db cannot be checked: `state` failed in db: LOADING",)
+
+
 def test_an_order_that_is_billed_twice_is_damage(shop, system):
     """A line too many counts if only the traffic can have left it,
     also after a fault before the trial.
@@ -173,13 +185,14 @@ def replica(shop):
 
 
 def test_the_traffic_does_not_overwrite_what_makes_state_fail(shop, replica):
-    """The node stays silent, so the trial cannot end as harmless."""
+    """The node's state stays unknown, so the trial cannot end as harmless."""
     replica.learn()
     replica.prepare([FLIP])
     shop.rows = ["99.99"]
     replica.state()
     replica.steady()
-    assert (shop.rows, replica.state()) == (["99.99"], {"db": None})
+    assert shop.rows == ["99.99"]
+    assert compare_states(replica.golden(), replica.state()).unresponsive == ("db",)
 
 
 def test_a_node_whose_state_is_empty_is_refused(shop, replica):

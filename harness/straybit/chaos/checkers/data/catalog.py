@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+
 from straybit.chaos.checkers.data.messages import MessageFindings
 from straybit.chaos.checkers.data.mixed import HotKeyFindings
 from straybit.chaos.checkers.data.once import WriteOnceFindings
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext
+from straybit.chaos.checkers.stores import name_stores, nodes_of
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck
@@ -45,10 +48,22 @@ def record_data(
     context = ReportContext(
         zero=zero, outcome=outcome, counted=set() if counted is None else counted
     )
-    check = DataCheck(summary=describe_data(history), own_data=_describe_own_data(history))
-    for data in check_workloads(history):
+    workloads = check_workloads(history)
+    check = DataCheck(
+        summary=describe_data(history),
+        own_data=_describe_own_data(history),
+        harmed_stores=tuple(name_stores(history, _harmed_nodes(workloads))),
+    )
+    for data in workloads:
         check = data.add_to(check, context)
     return check
+
+
+def _harmed_nodes(workloads: Iterable[DataFindings]) -> Iterator[str]:
+    for data in workloads:
+        harmed = {layout.name: layout for layout, _ in data.find_risks_by_store()}
+        for layout in harmed.values():
+            yield from nodes_of(layout)
 
 
 def _describe_own_data(history: TrialHistory) -> str:

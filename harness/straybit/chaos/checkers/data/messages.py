@@ -15,6 +15,7 @@ from straybit.chaos.checkers.ledger import FinishedLog, fault_began_at
 from straybit.chaos.checkers.messages import promises, wording
 from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.operations import StoreLayout
 from straybit.journal.data_checks import DataCheck, PromiseCheck, PromiseVerdict
@@ -46,9 +47,8 @@ class MessageFindings(DataFindings):
         return _finished_topics(FinishedLog(history.ended, history.log, history.topics))
 
     def _lines(self, describe: Callable[[TopicFindings], Iterable[str]]) -> list[str]:
-        has_others = len(self.layouts) > 1 or bool(self.history.stores)
         return [
-            f"{topic.layout.name}: {line}" if has_others else line
+            about_store(self.history, topic.layout.name, line)
             for topic in self._topics
             for line in describe(topic)
         ]
@@ -60,16 +60,16 @@ class MessageFindings(DataFindings):
         """See DataFindings."""
         return self._lines(partial(wording.describe_harm, fault_at=fault_began_at(self.history)))
 
-    def find_risks(self) -> Iterator[Risk]:
+    def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
         """See DataFindings."""
         for topic in self._topics:
             for key in topic.lost - topic.changed:
                 is_old = topic.sent[key].completed < topic.layout.first_event
-                yield Risk.LOST_OLD_DATA if is_old else Risk.LOST_WRITES
+                yield topic.layout, Risk.LOST_OLD_DATA if is_old else Risk.LOST_WRITES
             if topic.conflicts:
-                yield Risk.LOST_WRITES
+                yield topic.layout, Risk.LOST_WRITES
             if topic.strays:
-                yield Risk.WRONG_DATA
+                yield topic.layout, Risk.WRONG_DATA
 
     def wrong_nodes(self) -> list[str]:
         """See DataFindings."""

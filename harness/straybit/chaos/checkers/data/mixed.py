@@ -18,6 +18,7 @@ from straybit.chaos.checkers.keys import promises
 from straybit.chaos.checkers.keys.examples import check_hot_keys
 from straybit.chaos.checkers.keys.harm import Harm, KeyFindings, check_keys, describe_intact
 from straybit.chaos.checkers.keys.logs import hot_key_logs
+from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.operations import Origin, StoreLayout
 from straybit.journal.data_checks import DataCheck, PromiseVerdict
@@ -49,24 +50,32 @@ class HotKeyFindings(DataFindings):
     @cached_property
     def harm(self) -> list[str]:
         """See DataFindings."""
-        return [line for keys in self._stores for line in keys.describe_harm(self.history.start)]
+        return [
+            self._about(keys, line)
+            for keys in self._stores
+            for line in keys.describe_harm(self.history.start)
+        ]
 
-    def find_risks(self) -> Iterator[Risk]:
+    def _about(self, keys: KeyFindings, line: str) -> str:
+        return about_store(self.history, keys.store.layout.name, line)
+
+    def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
         """See DataFindings."""
         for keys in self._stores:
             for harm in keys.harm:
-                yield Risk.WRONG_DATA if harm is Harm.INVENTED else Risk.LOST_WRITES
+                risk = Risk.WRONG_DATA if harm is Harm.INVENTED else Risk.LOST_WRITES
+                yield keys.store.layout, risk
 
     @property
     def unread(self) -> list[str]:
         """See DataFindings."""
-        return [keys.describe_unread() for keys in self._stores if keys.unread]
+        return [self._about(keys, keys.describe_unread()) for keys in self._stores if keys.unread]
 
     def describe_unreadable(self) -> Iterator[str]:
         """See DataFindings."""
         for keys in self._stores:
             for node, error in keys.errors.items():
-                yield f"some hot keys cannot be read through {node}: {error}"
+                yield self._about(keys, f"some hot keys cannot be read through {node}: {error}")
 
     def read_times(self) -> Iterator[float]:
         """See DataFindings."""

@@ -29,6 +29,7 @@ from straybit.chaos.checkers.ledger import (
     telling_reads,
 )
 from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, TrialFailed, UnsupportedError
@@ -63,16 +64,16 @@ class WriteOnceFindings(DataFindings):
         """See DataFindings."""
         return self._describe_problems(one for one in self.ledgers if one.has_wrong_data)
 
-    def find_risks(self) -> Iterator[Risk]:
+    def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
         """See DataFindings."""
         for layout, ledger in zip(self.layouts, self.ledgers, strict=True):
             for write in ledger.lost:
                 is_old = write.completed < layout.first_event
-                yield Risk.LOST_OLD_DATA if is_old else Risk.LOST_WRITES
+                yield layout, Risk.LOST_OLD_DATA if is_old else Risk.LOST_WRITES
             if ledger.split:
-                yield Risk.LOST_WRITES
+                yield layout, Risk.LOST_WRITES
             if ledger.changed:
-                yield Risk.WRONG_DATA
+                yield layout, Risk.WRONG_DATA
 
     def wrong_nodes(self) -> list[str]:
         """See DataFindings."""
@@ -89,11 +90,10 @@ class WriteOnceFindings(DataFindings):
 
     def _describe_problems(self, ledgers: Iterable[LedgerFindings]) -> list[str]:
         fault_at = fault_began_at(self.history)
-        names_store = len(self.layouts) > 1
         return [
-            line
+            about_store(self.history, ledger.store, line)
             for ledger in ledgers
-            for line in describe_problems(ledger, fault_at, names_store=names_store)
+            for line in describe_problems(ledger, fault_at)
         ]
 
     def describe_unreadable(self) -> Iterator[str]:

@@ -77,8 +77,12 @@ class DataFindings(ABC):
         """A line for each way in which acknowledged data is missing, changed or undone."""
 
     @abstractmethod
-    def find_risks(self) -> Iterable[Risk]:
+    def find_risks_by_store(self) -> Iterable[tuple[StoreLayout, Risk]]:
+        """Return the kinds of that harm, each with its store."""
+
+    def find_risks(self) -> list[Risk]:
         """Return the kinds of that harm."""
+        return [risk for _, risk in self.find_risks_by_store()]
 
     def wrong_nodes(self) -> Iterable[str]:
         """Return the nodes on which it has shown, as far as that is known."""

@@ -68,5 +68,13 @@ class KeyRounds:
         suspects = {write.key for write in doubtful}
         for node in own_layout.readers:
             suspects.update(log.audit[node].unread if node in log.audit else ())
-        own_layout.swept += sum(write.key not in suspects for write in ledger.intact)
+        self._note_swept([write for write in ledger.intact if write.key not in suspects])
         return suspects
+
+    def _note_swept(self, writes: Sequence[Operation]) -> None:
+        layout = self._keys.layout
+        ends = [write.ended for write in writes]
+        if layout.oldest_swept_at is not None:
+            ends.append(layout.oldest_swept_at)
+        layout.swept += len(writes)
+        layout.oldest_swept_at = min(ends, default=None)

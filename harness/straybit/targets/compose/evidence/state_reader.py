@@ -10,7 +10,7 @@ from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
-from straybit.chaos.trial.states import Lacking
+from straybit.chaos.trial.states import Lacking, Unreadable
 from straybit.quoting import gate
 from straybit.target import State
 from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
@@ -59,11 +59,11 @@ class StateReader:
         results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)
         return dict(zip(names, results, strict=True))
 
-    def _differences(self, name: str, expected: ExpectedLines) -> Mapping[str, object] | None:
+    def _differences(self, name: str, expected: ExpectedLines) -> Mapping[str, object]:
         try:
             lines = self._services.read_state(name)
-        except BackendError:
-            return None
+        except BackendError as error:
+            return Unreadable(gate.mask(str(error)))
         baseline = self._services.baseline_states[name]
         missing = baseline.lines - lines
         if not expected.all_now:

@@ -47,8 +47,11 @@ def find_s3_port(services: ComposeServices, service: str, say: Say) -> S3Hint | 
                 connection.request("GET", "/", headers=_S3_HEADERS)
                 reply = connection.getresponse()
                 body = reply.read(MAX_REPLY_BYTES)
-        except (OSError, http.client.HTTPException, BackendError):
+        except (OSError, BackendError):
             say(f"{service}:{port} did not answer plain HTTP.")
+            continue
+        except http.client.HTTPException:
+            say(f"{service}:{port} answered, but not in plain HTTP.")
             continue
         if _S3_DOCUMENT.search(body):
             hint = S3Hint(*BLANK_KEYS, port=port)

@@ -13,7 +13,7 @@ import msgspec
 from straybit.backends.observers import Follower, Observers
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.cluster import ReferenceCluster
-from straybit.targets.reference.control import ControlError, View
+from straybit.targets.reference.control import ControlError, NodeSilentError, View
 from straybit.targets.reference.service_names import service_names
 from straybit_nodes.topology import Service
 
@@ -26,7 +26,8 @@ MAX_ALARM_AGE_S = 60.0
 class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     """The status of one node.
 
-    `state` is running, held or stopped if the node answers; otherwise `out of service` or `silent`.
+    `state` is running, held or stopped if the node tells its view, and `failing` if it answers with
+    an error; otherwise `out of service` or `silent`.
     `knows` counts the members in its view, and `wrong` the values that no owner announced.
     """
 
@@ -120,8 +121,10 @@ def _balancer_alarms(cluster: ReferenceCluster) -> tuple[RaisedAlarm, ...]:
 
 def _node_status(service: Service, view: View | ControlError | None, wrong: int) -> NodeStatus:
     status = partial(NodeStatus, name=service.name, kind=str(service.kind), region=service.region)
+    if view is None:
+        return status(state="out of service")
     if not isinstance(view, View):
-        return status(state="out of service" if view is None else "silent")
+        return status(state="silent" if isinstance(view, NodeSilentError) else "failing")
     return status(
         state=view.state,
         knows=len(view.entries),

@@ -1,0 +1,45 @@
+"""Tell the stores of a history apart, so that a message can name one of several."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.records import TrialHistory
+
+
+def nodes_of(layout: StoreLayout) -> list[str]:
+    """Return the nodes through which a workload has used a store."""
+    return list(dict.fromkeys([*layout.writers, *layout.readers, *layout.replicas]))
+
+
+def service_of_node(node: str) -> str:
+    """Return `web` for its replica `web#2`."""
+    return node.partition("#")[0]
+
+
+def stores_by_service(history: TrialHistory) -> dict[str, str]:
+    """Return the name of each service's store, or nothing unless there are several stores.
+
+    Two kinds of client on the same nodes use one store.
+    """
+    stores: dict[str, str] = {}
+    for layout in (*history.stores, *history.topics, *history.hot_keys):
+        services = list(map(service_of_node, nodes_of(layout)))
+        name = next((stores[service] for service in services if service in stores), layout.name)
+        for service in services:
+            stores.setdefault(service, name)
+    return stores if len(set(stores.values())) > 1 else {}
+
+
+def name_stores(history: TrialHistory, nodes: Iterable[str]) -> list[str]:
+    """Return the stores that have any of these nodes, if there are several to choose from."""
+    services = set(map(service_of_node, nodes))
+    stores = stores_by_service(history)
+    return list(dict.fromkeys(store for service, store in stores.items() if service in services))
+
+
+def about_store(history: TrialHistory, store: str, line: str) -> str:
+    """Begin a line with the name of its store, if the workloads had others, too."""
+    has_others = len(history.stores) + len(history.topics) > 1
+    return f"{store}: {line}" if has_others else line
