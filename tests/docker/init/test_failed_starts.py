@@ -1,5 +1,7 @@
 """A service that fails or has blanks is named, and stops no other one."""
 
+import re
+
 import pytest
 
 from .drafting import KILL, assert_verdicts, run_suite
@@ -40,6 +42,31 @@ def test_an_unhealthy_service_is_named_with_its_output(project, is_awaited):
     project.write({"db": db, "web": shell("sleep 600", depends_on=needs)})
     output = project.run(INIT, exit_codes=[2])
     assert "`healthcheck` printed:\n  not yet\nIts log ends with:\n  no room" in output
+
+
+@pytest.mark.parametrize("restart", ["no", "always"])
+def test_an_exit_is_named_before_the_service_that_it_makes_unhealthy(project, restart):
+    """A job that has finished is not to blame."""
+    check = {"test": "echo no db; false", "interval": "1s", "retries": 6}
+    db = shell("sleep 2; echo no such library; exit 1", restart=restart)
+    project.write({"a-proxy": shell("sleep 600", healthcheck=check), "db": db, "job": shell(":")})
+    output = project.run(INIT, exit_codes=[2])
+    assert re.search(r"(?s)db has exited.*no such library.*a-proxy did not become healthy", output)
+    assert "job" not in output
+
+
+def test_an_exit_during_the_first_tries_is_named(project):
+    """The description is only about the proxy, whose traffic fails without the other service."""
+    db = shell("until test -e /run/shared/asked; do sleep 0.1; done; echo no room; exit 3")
+    traffic = "touch /run/shared/asked; while getent hosts db; do sleep 0.1; done; sleep 1; false"
+    shared = {"volumes": ["shared:/run/shared"]}
+    project.write(
+        {"proxy": shell("sleep 600") | shared, "db": db | shared},
+        **{"volumes": {"shared": {}}, "x-straybit": {"traffic": {"proxy": traffic}}},
+    )
+    (project.folder / "test_it.py").write_text("def test_it(cluster): ...")
+    output = project.run("pytest --straybit-target=compose.yaml", exit_codes=[1])
+    assert re.search(r"(?s)db has exited with status 3.*no room", output)
 
 
 def test_a_node_that_starts_late_belongs_to_its_store(project):

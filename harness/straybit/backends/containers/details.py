@@ -224,6 +224,8 @@ class ContainerDetails(_Container, frozen=True):
 
     listed_name: str = field(default="", name="Name")
     state: ContainerState = ContainerState()
+    restart_count: int = 0
+    """How often its restart policy has started it again."""
     config: Config = field(default_factory=Config)
 
     @property

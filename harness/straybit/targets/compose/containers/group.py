@@ -107,23 +107,32 @@ class ContainerGroup(ABC):
         """Wait until no service is starting. Raises EngineError unless all are healthy then."""
         LIVE.wait_until(lambda: not self._with_status("starting"), READY_S, every_s=0.1)
         if unhealthy := self._with_status("starting", "unhealthy", "Paused"):
-            raise StartError(self.explain_failure(self.service_in(unhealthy[0]), unhealthy[0].id))
+            raise StartError("\n".join(self.explain_failures(unhealthy[0].id)))
 
-    def explain_failures(self) -> list[str]:
-        """Explain each container that has exited with an error, or is unhealthy."""
-        explanations = []
+    def explain_failures(self, *unready: str) -> list[str]:
+        """Explain each container that has failed, is unhealthy, or has one of these ids.
+
+        Those that have exited come first, since they may be why the others are unhealthy.
+        """
+        exited, unhealthy = [], []
         for name, summary in self.by_name().items():
-            state = (self.inspect(summary.id) or ContainerDetails()).state
-            has_failed = summary.state != "created" and state.exit_code
-            if has_failed or (state.running and state.health.status == "unhealthy"):
-                explanations.append(self.explain_failure(name, summary.id))
-        return explanations
+            details = self.inspect(summary.id) or ContainerDetails()
+            state = details.state
+            is_unhealthy = state.running and state.health.status == "unhealthy"
+            if summary.state != "created" and (state.exit_code or _keeps_exiting(details)):
+                exited.append(self.explain_failure(name, summary.id))
+            elif is_unhealthy or summary.id in unready:
+                unhealthy.append(self.explain_failure(name, summary.id))
+        return [*exited, *unhealthy]
 
     def explain_failure(self, name: str, id: str) -> str:
         """Say how a container has failed, and quote its log, which may soon be gone with it."""
-        state = (self.inspect(id) or ContainerDetails()).state
+        details = self.inspect(id) or ContainerDetails()
+        state = details.state
         if state.exit_code:
             lines = [f"{name} has exited with status {state.exit_code}."]
+        elif _keeps_exiting(details):
+            lines = [f"{name} has exited, and its restart policy has started it again."]
         else:
             lines = [f"{name} did not become healthy."]
             for result in state.health.log[-1:]:
@@ -141,6 +150,13 @@ class ContainerGroup(ABC):
         """Return the started containers whose status has one of these words."""
         started = self.summaries(*STARTED)
         return [summary for summary in started if any(word in summary.status for word in words)]
+
+
+def _keeps_exiting(details: ContainerDetails) -> bool:
+    """Between two exits, the engine reports the status 0."""
+    state = details.state
+    is_up = state.running and not state.restarting
+    return is_up and details.restart_count > 0 and state.health.status != "healthy"
 
 
 def _quote_end(heading: str, output: str) -> list[str]:
