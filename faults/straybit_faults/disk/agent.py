@@ -13,8 +13,8 @@ import msgspec
 
 from straybit_faults.disk import protocol
 from straybit_faults.disk.damage import choose_site, flip
-from straybit_faults.disk.files import NodeFile, refuse_links, regular_files
-from straybit_faults.disk.folders import copy_folder, inspect_mount
+from straybit_faults.disk.files import NodeFile, find_matches, refuse_links, regular_files
+from straybit_faults.disk.folders import copy_mount, inspect_mount
 from straybit_faults.disk.protocol import DiskRequest, NodeMounts
 from straybit_faults.disk.rotten_file import RottenFile
 from straybit_faults.disk.serving import serve
@@ -39,6 +39,8 @@ class DiskAgent:
             case protocol.FindFiles(mounts, data):
                 files = [file for file in self._files(mounts) if file.search([data])]
                 return [protocol.StoredFile(file.path, file.status.st_size) for file in files]
+            case protocol.FindMatches(mounts, pattern):
+                return find_matches(self._files(mounts), pattern)
             case protocol.DamageFile():
                 return self._damage(request)
             case protocol.InspectFile(number):
@@ -46,13 +48,17 @@ class DiskAgent:
                 return rotten.inspect(self._files(rotten.mounts, including=rotten))
             case protocol.StopWatching():
                 self._stop_watching()
-            case protocol.CopyFolder(name, max_bytes):
-                copy_folder(self._volumes / name, self._store, max_bytes=max_bytes)
-            case protocol.InspectMount(name, since):
-                return inspect_mount(self._volumes / name, since)
+            case protocol.CopyMount() | protocol.InspectMount():
+                return self._work_on_mount(request)
             case _:
                 self._work_on_snapshot(request)
         return None
+
+    def _work_on_mount(self, request: protocol.CopyMount | protocol.InspectMount) -> object:
+        path = self._volumes / request.name
+        if isinstance(request, protocol.CopyMount):
+            return copy_mount(path, self._store, max_bytes=request.max_bytes)
+        return inspect_mount(path, request.since)
 
     def _work_on_snapshot(self, request: DiskRequest) -> None:
         match request:

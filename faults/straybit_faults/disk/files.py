@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import stat
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -14,6 +15,7 @@ from pathlib import Path, PurePosixPath
 from straybit_faults.disk.protocol import DiskError, NodeMounts
 
 CHUNK_BYTES = 1 << 20
+MAX_MATCH_BYTES = 64
 MAX_COPIES = 1_000
 """A search stops counting the copies of a needle in a file once it has more than this."""
 
@@ -74,6 +76,18 @@ def read_chunks(fd: int, *, overlap: int = 0) -> Iterator[tuple[int, bytes]]:
             raise
         for offset in range(start, end, CHUNK_BYTES):
             yield offset, os.pread(fd, min(CHUNK_BYTES + overlap, end - offset), offset)
+
+
+def find_matches(files: Iterable[NodeFile], pattern: str) -> list[str]:
+    """Return the different matches in the names and the bytes of the files."""
+    find_all = re.compile(pattern.encode()).findall
+    matches: set[bytes] = set()
+    for file in files:
+        matches.update(find_all(file.path.encode()))
+        with suppress(FileNotFoundError), file.opened() as fd:
+            for _, data in read_chunks(fd, overlap=MAX_MATCH_BYTES):
+                matches.update(find_all(data))
+    return sorted(match.decode() for match in matches)
 
 
 def regular_files(volumes: Path, mounts: NodeMounts) -> Iterator[NodeFile]:

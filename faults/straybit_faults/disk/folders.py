@@ -9,10 +9,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from straybit_faults.disk.protocol import DiskError, MountUse
+from straybit_faults.disk.protocol import COPIED_FILE, DiskError, MountKind, MountUse
 from straybit_faults.disk.snapshot import SPARE_BYTES, bytes_to_copy, copy_missing, megabytes
 
 MAX_INSPECTED_ENTRIES = 20_000
+_KERNEL_FILE_SYSTEMS = ("proc", "sysfs", "cgroup", "cgroup2", "devtmpfs")
 
 
 def inspect_mount(path: Path, since: float) -> MountUse:
@@ -27,19 +28,34 @@ def inspect_mount(path: Path, since: float) -> MountUse:
     return MountUse(is_folder=is_folder, is_empty=is_folder and not has_files)
 
 
-def copy_folder(source: Path, target: Path, *, max_bytes: int) -> None:
+def kind_of(path: Path) -> MountKind:
+    """Return what is behind a mount."""
+    if _file_system_of(path) in _KERNEL_FILE_SYSTEMS or not (path.is_dir() or path.is_file()):
+        return "special"
+    return "folder" if path.is_dir() else "file"
+
+
+def _file_system_of(point: Path) -> str:
+    mounts = map(str.split, Path("/proc/self/mounts").read_text(errors="replace").splitlines())
+    return next((fields[2] for fields in mounts if fields[1] == str(point)), "")
+
+
+def copy_mount(source: Path, target: Path, *, max_bytes: int) -> MountKind:
     """Copy with owners, modes and times. Raises DiskError before it copies anything."""
-    if not source.is_dir():
-        raise DiskError("it is no folder")
+    if (kind := kind_of(source)) == "special":
+        return kind
     room = shutil.disk_usage(target).free - SPARE_BYTES
     used = 0
     for status in _statuses(source):
         used += bytes_to_copy(status)
+        if stat.S_ISCHR(status.st_mode) or stat.S_ISBLK(status.st_mode):
+            raise DiskError("it holds a device")
         if used > max_bytes:
             raise DiskError(f"it holds more than {megabytes(max_bytes)}")
         if used > room:
             raise DiskError("the engine's disk has no room for it")
-    copy_missing(source, target, {})
+    copy_missing(source, target if kind == "folder" else target / COPIED_FILE, {})
+    return kind
 
 
 def _statuses(path: Path) -> Iterator[os.stat_result]:

@@ -9,6 +9,11 @@ import msgspec
 VOLUMES = "/volumes"
 """The agent's folder with one mount for each volume."""
 SNAPSHOT = "/snapshot"
+COPIED_FILE = "file"
+"""The name that `CopyMount` gives to a single file. A folder's entries keep theirs."""
+
+MountKind = Literal["folder", "file", "special"]
+"""A special one stores nothing: a socket, a device, or a file system such as /proc."""
 
 NodeMounts = dict[str, str | None]
 """The volume at each mount point of a node; None for a mount that must be left alone."""
@@ -110,6 +115,13 @@ class FindFiles(_Request, frozen=True):
     data: bytes
 
 
+class FindMatches(_Request, frozen=True):
+    """List the different matches of a regular expression in the names and the bytes of files."""
+
+    mounts: NodeMounts
+    pattern: str
+
+
 class DamageFile(_Request, frozen=True, kw_only=True):
     """Damage one file, and watch it.
 
@@ -136,8 +148,8 @@ class StopWatching(_Request, frozen=True):
     """Forget all damaged files."""
 
 
-class CopyFolder(_Request, frozen=True):
-    """Copy one entry of `VOLUMES` to the top of `SNAPSHOT`, unless it is a file or too large."""
+class CopyMount(_Request, frozen=True):
+    """Copy one entry of `VOLUMES` to `SNAPSHOT`, unless it is too large. Return its `MountKind`."""
 
     name: str
     max_bytes: int
@@ -152,7 +164,7 @@ class InspectMount(_Request, frozen=True):
 
 DiskRequest = (
     CheckSpace
-    | CopyFolder
+    | CopyMount
     | InspectMount
     | CopyVolumes
     | CommitSnapshot
@@ -160,6 +172,7 @@ DiskRequest = (
     | RestoreVolumes
     | CheckPath
     | FindFiles
+    | FindMatches
     | DamageFile
     | InspectFile
     | StopWatching

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import os
 import random
-import re
 import shutil
-from contextlib import suppress
 from pathlib import Path
 
-from straybit_faults.disk.files import NodeFile, read_chunks, regular_files
+from straybit_faults.disk.files import NodeFile, find_matches, regular_files
 from straybit_faults.disk.private.cover import LinkCover, MountCover
 from straybit_faults.disk.private.loop import LoopDisk
 from straybit_faults.disk.private.pages import FilePages
@@ -18,7 +16,6 @@ from straybit_faults.disk.snapshot import STAT_BLOCK_BYTES, copy_missing, flush
 
 FILES = "files"
 """The folder that the node sees. Beside it are `lost+found` and straybit's own files."""
-MAX_MATCH_BYTES = 64
 
 
 class PrivateDisk:
@@ -90,14 +87,8 @@ class PrivateDisk:
 
     def search(self, pattern: str, *, only_changed: bool) -> list[str]:
         """Return the different matches in the names and the bytes of the files."""
-        find_all = re.compile(pattern.encode()).findall
-        matches: set[bytes] = set()
-        for file in self._changed_files() if only_changed else self._files().values():
-            matches.update(find_all(file.path.encode()))
-            with suppress(FileNotFoundError), file.opened() as fd:
-                for _, data in read_chunks(fd, overlap=MAX_MATCH_BYTES):
-                    matches.update(find_all(data))
-        return sorted(match.decode() for match in matches)
+        files = self._changed_files() if only_changed else self._files().values()
+        return find_matches(files, pattern)
 
     def _files(self) -> dict[str, NodeFile]:
         files = regular_files(self.loop.root, {"": FILES})

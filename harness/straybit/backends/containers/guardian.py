@@ -26,6 +26,7 @@ from straybit.backends.containers.engine import (
     find_engine,
 )
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
+from straybit.backends.containers.new_volumes import NewVolumes, remove_unused
 from straybit.backends.containers.revival import Revival, revive
 
 _LOG = logging.getLogger(__name__)
@@ -69,7 +70,14 @@ class Creation(msgspec.Struct, frozen=True, tag=True):
     body: dict[str, Any]
 
 
-Action = DockerCall | ComposeCall | Creation | Removal | Revival
+class Teardown(msgspec.Struct, frozen=True, tag=True):
+    """Remove containers with a compose command, and then the new volumes that this has freed."""
+
+    call: ComposeCall
+    volumes: NewVolumes
+
+
+Action = DockerCall | ComposeCall | Creation | Removal | Revival | Teardown
 
 
 class _Request(msgspec.Struct, frozen=True):
@@ -145,6 +153,8 @@ def _perform(action: Action) -> Sequence[str]:
                 return revive(engine, action)
         if isinstance(action, Creation):
             _create(action)
+        elif isinstance(action, Teardown):
+            _tear_down(action)
         elif isinstance(action, ComposeCall):
             _compose(action)
         else:
@@ -171,6 +181,15 @@ def _create(creation: Creation) -> None:
             lambda api: api.create_container_from_config(creation.body, creation.name),  # type: ignore[no-untyped-call]
             f"{creation.name} cannot be created",
         )
+
+
+def _tear_down(teardown: Teardown) -> None:
+    with closing(find_engine()) as engine:
+        names = teardown.volumes.find(engine)
+    try:
+        _compose(teardown.call)
+    finally:  # it may have failed only at a network
+        remove_unused(names)
 
 
 def _compose(call: ComposeCall) -> None:

@@ -41,6 +41,8 @@ class Leftover(msgspec.Struct, frozen=True):
 
     `alive` says whether the process that owns them is running;
     it is None if that cannot be determined.
+    `containers` has the newest first. The engine only removes an anonymous volume together with
+    the container that it was made for, and only if no later one still mounts it.
     `guests` are the containers that use the network namespace of another one.
     """
 
@@ -63,7 +65,7 @@ def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
     filters = {"label": RUN}
     containers = []
     guests = []
-    for summary in engine.containers(RUN):
+    for summary in engine.containers(RUN):  # the engine lists the newest first
         containers.append(_Resource(summary.name, summary.labels))
         if summary.host_config.network_mode.startswith("container:"):
             guests.append(containers[-1])
@@ -81,7 +83,7 @@ def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
             run,
             owner,
             is_alive(owner),
-            containers=_names_in_run(containers, run),
+            containers=tuple(one.name for one in containers if one.labels[RUN] == run),
             networks=_names_in_run(networks, run),
             volumes=_names_in_run(volumes, run),
             guests=_names_in_run(guests, run),

@@ -14,6 +14,7 @@ from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.copy_plan import CopyPlan, Points
 from straybit.targets.compose.disks.folder_copies import FolderCopies
+from straybit.targets.compose.disks.volumes import Copies
 from straybit.targets.compose.known.programs import guess_store
 
 
@@ -32,7 +33,7 @@ def launch(
     """
     copies = FolderCopies(application, guardian, image=image, say=say)
 
-    def adjust(are_volumes_temporary: bool) -> Collection[str]:
+    def adjust(earlier_volumes: Collection[str]) -> Copies:
         containers = dict(_created_containers(application))
         guesses = {name: store for name, one in containers.items() if (store := guess_store(one))}
         plan = CopyPlan(
@@ -40,12 +41,10 @@ def launch(
             hints=hints,
             images={name: container.image for name, container in containers.items()},
             guesses=guesses,
-            keeps_volumes=not are_volumes_temporary,
+            earlier_volumes=earlier_volumes,
         )
-        if hints.copy_mounts:
-            copies.require(_permitted(hints.copy_mounts, plan, say))
-        elif is_draft:
-            copies.attempt(_permitted(plan.for_draft(), plan, say))
+        _make_copies(copies, plan, is_draft=is_draft, say=say)
+        record = copies.record()
 
         services: dict[str, dict[str, Any]] = defaultdict(dict)
         for service, mounts in copies.mounts().items():
@@ -54,9 +53,9 @@ def launch(
             if unset := store.offline.keys() - containers[service].config.environment.keys():
                 services[service]["environment"] = {name: store.offline[name] for name in unset}
         if services:
-            volumes = {name: {"external": True} for name in copies.names}
+            volumes = {name: {"external": True} for name in sorted(record.volumes)}
             application.adjustments = json.dumps({"services": services, "volumes": volumes})
-        return copies.names
+        return record
 
     return ownership.start(application, guardian, adjust)
 
@@ -67,10 +66,25 @@ def _created_containers(application: Application) -> Iterator[tuple[str, Contain
             yield application.service_in(summary), details
 
 
+def _make_copies(
+    copies: FolderCopies, plan: CopyPlan, *, is_draft: bool, say: Callable[[str], None]
+) -> None:
+    listed = _permitted(plan.hints.copy_mounts, plan, say)
+    required = plan.with_companions(listed)
+    sources = plan.sources(plan.writable_points(required))
+    copies.require(required, sources, with_data=plan.sources(listed))
+
+    if is_draft and not plan.hints.copy_mounts:
+        further = plan.with_companions(_permitted(plan.for_draft(), plan, say))
+    else:
+        further = plan.with_companions(plan.on_temporary_volumes())
+    copies.attempt(further, plan.sources(plan.writable_points(further)))
+
+
 def _permitted(wanted: Points, plan: CopyPlan, say: Callable[[str], None]) -> Points:
     permitted = {}
     for service, points in wanted.items():
-        if reason := plan.why_not(service, wanted):
+        if reason := plan.why_not(service):
             say(
                 f"{service} runs on your own folders: {reason}, and their data may belong together."
             )

@@ -7,12 +7,13 @@ from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from dataclasses import dataclass
 from typing import TypeVar
 
-from straybit.backends import clean_up_on_error
+from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian, Removal
 from straybit.backends.containers.reach import open_route
 from straybit.backends.containers.route import PortRoute
 from straybit.backends.signals import is_stopping
+from straybit.chaos.errors import TargetError
 from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting import gate
 from straybit.targets.compose.attach.attachment import Attachment
@@ -172,7 +173,7 @@ def behind_proxies(
                 yield session
                 with suppress(EngineError):  # then the services get their time
                     if isinstance(application, Application) and not session.disks.may_keep_data():
-                        ownership.skip_shutdown(application, guardian)
+                        ownership.skip_shutdown(application, guardian, created)
     guardian.close()
 
 
@@ -265,14 +266,15 @@ class _Setup:
             tls = TlsEnding(services, attachment, reconnection, mode=self.tls, say=self.say)
             tls.begin()
             attachment.add_guessed_links()
-            yield ProxiedApplication(
-                services,
-                attachment,
-                self._disks_of(services),
-                reconnection.excuses_failure,
-                tls,
-                await_stranded_jobs=lambda: reconnection.await_stranded_jobs(self.say),
-            )
+            with _naming_exits(services, self.say):
+                yield ProxiedApplication(
+                    services,
+                    attachment,
+                    self._disks_of(services),
+                    reconnection.excuses_failure,
+                    tls,
+                    await_stranded_jobs=lambda: reconnection.await_stranded_jobs(self.say),
+                )
             if self.route.failure or is_stopping():
                 return  # the test cannot run; the guardian restores the services without it
             try:
@@ -297,12 +299,31 @@ class _Setup:
             say=self.say,
             was_running=self.was_running,
         )
-        with closing(
-            ComposeServices(
-                application, self.hints, proxies, self.say, self.route, is_attached=False
-            )
-        ) as services:
+        with (
+            closing(
+                ComposeServices(
+                    application, self.hints, proxies, self.say, self.route, is_attached=False
+                )
+            ) as services,
+            _naming_exits(services, self.say),
+        ):
             yield ProxiedApplication(services, proxies, self._disks_of(services))
+
+
+@contextmanager
+def _naming_exits(services: ComposeServices, say: Say) -> Iterator[None]:
+    """An error may be about a service that only depends on one that has exited meanwhile."""
+    try:
+        yield
+    except (TargetError, BackendError):
+        with suppress(BackendError):
+            for name in services.names:
+                exit = services.ended(name)
+                if exit and exit.status and not services.is_down_on_purpose(name):
+                    explanation = services.application.explain_failure(name, services.id_of(name))
+                    for line in explanation.splitlines():
+                        say(line)
+        raise
 
 
 def _refuse_host_network(application: ContainerGroup) -> None:

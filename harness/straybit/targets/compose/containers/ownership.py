@@ -5,19 +5,22 @@ from __future__ import annotations
 import fcntl
 import os
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import gettempdir
 from typing import IO
 from zlib import crc32
 
+import msgspec
+
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import EngineError
-from straybit.backends.containers.guardian import Guardian
+from straybit.backends.containers.guardian import Action, Guardian, Teardown
+from straybit.backends.containers.new_volumes import NewVolumes
 from straybit.backends.containers.owner import RUN
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import ContainerGroup
-from straybit.targets.compose.disks.volumes import list_volumes
+from straybit.targets.compose.disks.volumes import Copies, list_volumes
 from straybit.targets.compose.errors import StartError
 
 STOP_TIMEOUT = ("--timeout", "3")
@@ -29,14 +32,20 @@ LOCK_TIMEOUT_S = 15.0
 _STOP_UNDO = "application"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class CreatedVolumes:
-    """The volumes that straybit has created, and whether it removes all volumes at the end."""
+    """The volumes that straybit has created, and what it removes at the end."""
 
     names: frozenset[str] = frozenset()
+    temporary: frozenset[str] = frozenset()
+    """All of them, apart from any that compose has given to a container that stays."""
+    temporary_services: frozenset[str] = frozenset()
+    """The services whose containers are removed."""
     are_temporary: bool = False
-    copies: frozenset[str] = frozenset()
-    """Those that stand in for folders of the user's."""
+    """Whether the application had neither containers nor volumes."""
+    copies: Copies = field(default_factory=Copies)
+    removal: NewVolumes | None = None
+    """What the guardian looks for at the end."""
 
 
 def lock(application: ContainerGroup, say: Callable[[str], None]) -> Guardian:
@@ -68,29 +77,53 @@ def _try_lock(file: IO[str]) -> bool:
 
 
 def start(
-    application: Application, guardian: Guardian, adjust: Callable[[bool], Collection[str]]
+    application: Application, guardian: Guardian, adjust: Callable[[Collection[str]], Copies]
 ) -> CreatedVolumes:
-    """Start the application. Cleanup will keep any containers and volumes that already existed.
+    """Start the application. Cleanup will remove only the containers and volumes that are new.
 
     If it had no containers, `adjust` can look at new ones before they start, and set its
-    `adjustments`. That is told whether the volumes are temporary, and returns those that it has
-    made to stand in for folders.
+    `adjustments`. That gets the volumes that existed, and returns the copies that it has made.
     """
-    existing = list_volumes(application.engine).keys()
-    named = {volume.get("name") for volume in application.model.get("volumes", {}).values()}
-    had_containers = bool(application.summaries())
-    if had_containers:
-        undo = ["stop"]
-    elif existing & named:
-        undo = ["down"]
-    else:
-        undo = ["down", "--volumes"]
-    guardian.set_undo(_STOP_UNDO, [application.compose(*undo, *STOP_TIMEOUT)])
-    are_temporary = "--volumes" in undo
-    copies: Collection[str] = ()
-    if not had_containers:  # compose would replace them, and their own layers may hold data
+    engine = application.engine
+    earlier = frozenset(list_volumes(engine))
+    declared = application.model.get("volumes", {}).values()
+    own_names = frozenset(volume["name"] for volume in declared if not volume.get("external"))
+    volumes = NewVolumes(application.label, own_names, earlier)
+    old_services = set(map(application.service_in, application.summaries()))
+    new_services = frozenset(application.model["services"]) - old_services
+
+    def plan_cleanup() -> frozenset[str]:
+        """Record the anonymous volumes so far, since a new container may leave one behind."""
+        nonlocal volumes
+        volumes = msgspec.structs.replace(volumes, names=volumes.find(engine))
+        only = new_services if old_services else None
+        guardian.set_undo(_STOP_UNDO, _cleanup_of(application, volumes, only=only))
+        return volumes.names
+
+    plan_cleanup()
+    copies = Copies()
+    if not old_services:  # compose would replace them, and their own layers may hold data
         guardian.do(application.compose("create"))
-        copies = adjust(are_temporary)
+        plan_cleanup()
+        copies = adjust(earlier)
+    _bring_up(application, guardian)
+    names = plan_cleanup() | copies.volumes
+    application.adopt_running_files()
+
+    summaries = application.summaries()
+    staying = [one for one in summaries if application.service_in(one) in old_services]
+    had_volumes = any(volume.get("name") in earlier for volume in declared)
+    return CreatedVolumes(
+        names=names,
+        temporary=names.difference(*(summary.volumes for summary in staying)),
+        temporary_services=new_services,
+        are_temporary=not (old_services or had_volumes),
+        copies=copies,
+        removal=volumes,
+    )
+
+
+def _bring_up(application: Application, guardian: Guardian) -> None:
     try:
         guardian.do(application.compose("up", "--detach"))
     except EngineError as error:
@@ -98,11 +131,22 @@ def start(
             raise
         lines = [f"docker compose up failed: {error.reason}", *failures]
         raise StartError("\n".join(lines), error.reason) from None
-    application.adopt_running_files()
-    created = frozenset(list_volumes(application.engine).keys() - existing)
-    return CreatedVolumes(created, are_temporary=are_temporary, copies=frozenset(copies))
 
 
-def skip_shutdown(application: Application, guardian: Guardian) -> None:
+def _cleanup_of(
+    application: Application, volumes: NewVolumes, *, only: Collection[str] | None
+) -> list[Action]:
+    """Return the actions that stop all services, and remove them, or `only` some."""
+    if only is None:
+        return [Teardown(application.compose("down", *STOP_TIMEOUT), volumes)]
+    stop = application.compose("stop", *STOP_TIMEOUT)
+    if not only:  # without names, `rm` would take all
+        return [Teardown(stop, volumes)]
+    return [stop, Teardown(application.compose("rm", "--force", *sorted(only)), volumes)]
+
+
+def skip_shutdown(application: Application, guardian: Guardian, created: CreatedVolumes) -> None:
     """Let the cleanup kill an application whose data is all removed anyway."""
-    guardian.set_undo(_STOP_UNDO, [application.compose("down", "--volumes", "--timeout", "0")])
+    assert created.removal is not None, "straybit has started it"
+    down = application.compose("down", "--timeout", "0")
+    guardian.set_undo(_STOP_UNDO, [Teardown(down, created.removal)])

@@ -108,7 +108,7 @@ class AgentProcess:
 
     def _kill(self) -> None:
         with suppress(EngineError):  # it may be gone
-            ask_docker(["rm", "--force", self.name])
+            ask_docker(["rm", "--force", "--volumes", self.name])
         self._client.kill()
         self._client.wait()
 
@@ -130,10 +130,14 @@ class AgentContainer(AgentProcess):
     ) -> None:
         options = "volume-nocopy" if snapshot else "volume-nocopy,readonly"
         words = [f"--mount=src={name},dst={VOLUMES}/{name},{options}" for name in volumes]
-        for name, path in folders.items():
-            source = path.replace('"', '""')  # the option is a line of CSV
-            words.append(f'--mount=type=bind,"src={source}",dst={VOLUMES}/{name},readonly')
+        words += [read_only_folder(path, name) for name, path in folders.items()]
         if snapshot:
             words.append(f"--mount=src={snapshot},dst={SNAPSHOT}")
         words += ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.agent"]
         super().__init__([*CONFINEMENT, *words], labels)
+
+
+def read_only_folder(path: str, name: str) -> str:
+    """Return the option that mounts a path of the engine's host as an entry of `VOLUMES`."""
+    source = path.replace('"', '""')  # the option is a line of CSV
+    return f'--mount=type=bind,"src={source}",dst={VOLUMES}/{name},readonly'

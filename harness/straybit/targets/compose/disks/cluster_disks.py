@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing
 from ipaddress import ip_address
 
+from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian
@@ -44,7 +45,7 @@ class ClusterDisks:
         self._image = image
         self._guardian = guardian
         self._created = created
-        self._finder = ScopeFinder(services, image)
+        self._finder = ScopeFinder(services, image, created.copies)
         self._protection: SavedVolumes | PrivateVolumes | None = None
         self.cut_numbers = itertools.count()
         self._start_order: Sequence[str] = []
@@ -67,7 +68,7 @@ class ClusterDisks:
         self, stores: Collection[str]
     ) -> tuple[RestoreScope, list[volumes.ForeignMount]]:
         """See `ScopeFinder.with_copies`."""
-        return self._finder.with_copies(stores, self._created.copies)
+        return self._finder.with_copies(stores)
 
     @property
     def are_temporary(self) -> bool:
@@ -79,8 +80,33 @@ class ClusterDisks:
         services = self._services
         if not self.are_temporary or services.hints.may_damage:
             return True
-        containers = {name: services.inspect(name) for name in services.names}
-        return any(volumes.find_foreign_mounts(self._application, containers))
+        return bool(self._mounts_of_users_files(services.names))
+
+    def outlives_run(self, *names: str) -> bool:
+        """Return whether what these containers have stored may still be there after the run."""
+        services, created = self._services, self._created
+        if services.hints.may_damage:
+            return True
+        try:
+            self._finder.forget()
+            scope = self._finder.current()
+        except BackendError:
+            return True
+        needed = scope.dependencies.of(names)
+        holders = [name for name in services.names if service_of(name) in needed]
+        in_volumes = volumes.volumes_in(*(scope.mounts.get(name, {}) for name in holders))
+        if not (created.temporary_services >= needed and created.temporary >= in_volumes):
+            return True
+        return any(not created.copies.include(one.mount) for one in scope.foreign_data(*names))
+
+    def own_files_of(self, name: str) -> set[str]:
+        """Return the mount points at which a container could write to what is the user's."""
+        return {one.point for one in self._mounts_of_users_files([name])}
+
+    def _mounts_of_users_files(self, names: Iterable[str]) -> list[volumes.ForeignMount]:
+        containers = {name: self._services.inspect(name) for name in names}
+        foreign = volumes.find_foreign_mounts(self._application, containers)
+        return [one for one in foreign if not self._created.copies.include(one.mount)]
 
     def nodes(self) -> dict[str, NodeMounts]:
         """Return the mounts of each container whose volumes a restore puts back."""
@@ -90,6 +116,10 @@ class ClusterDisks:
         """Return the mounts of each container that can write to a volume, of whatever kind."""
         services = self._services
         mounts = {name: volumes.mounts_of(services.inspect(name)) for name in services.names}
+        if unused := self._created.copies.others:
+            unused -= volumes.volumes_in(*self._finder.current().mounts.values())
+        for own in mounts.values():
+            own.update({point: None for point, volume in own.items() if volume in unused})
         return {name: mounts[name] for name in mounts if volumes.volumes_in(mounts[name])}
 
     def files_with(self, data: bytes) -> dict[str, list[StoredFile]]:
@@ -102,6 +132,15 @@ class ClusterDisks:
                 name: agent.ask(protocol.FindFiles(mounts, data), list[StoredFile])
                 for name, mounts in nodes.items()
             }
+
+    def matches_in(self, names: Collection[str], pattern: str) -> set[str]:
+        """Return the matches of a regular expression in the files of volumes. This only reads."""
+        if not names:
+            return set()
+        request = protocol.FindMatches({f"/{name}": name for name in names}, pattern)
+        labels = agent_labels(self._application)
+        with closing(AgentContainer(self._image, names, labels=labels)) as agent:
+            return agent.ask(request, set[str])
 
     def require_restorable(self, *damaged: str) -> None:
         """Refuse unless these containers, and all that they depend on, can be put back."""
@@ -124,8 +163,9 @@ class ClusterDisks:
         )
 
     def missing_copy(self, *damaged: str) -> str:
-        """Return why `copy_mounts` had no effect on data that these depend on; or ""."""
-        for one in self._finder.current().foreign_data(*damaged):
+        """Return which folder of the user's these depend on, for lack of a copy; or ""."""
+        scope = self._finder.current()
+        for one in scope.foreign_data(*damaged):
             listed = self._services.hints.copy_mounts.get(service_of(one.container), ())
             if one.point in listed:
                 return (
@@ -133,7 +173,7 @@ class ClusterDisks:
                     "damages. After `docker compose down`, straybit starts it on a copy. "
                     "If it depends on a volume that exists, also set a new COMPOSE_PROJECT_NAME"
                 )
-        return ""
+        return scope.describe_exposure(*damaged)
 
     def require_possible(self, *damaged: str) -> None:
         """Like `require_restorable`, but take the user's permission for granted."""

@@ -1,13 +1,13 @@
-"""Volumes that stand in for a user's folders during one run. The folders are only read."""
+"""Volumes that stand in for a user's folders and files during one run. Those are only read."""
 
 from __future__ import annotations
 
 import os
 import secrets
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterable
 from contextlib import closing
-from pathlib import Path
+from dataclasses import dataclass
 from typing import Any
 
 from straybit.backends.containers.engine import EngineError
@@ -17,16 +17,26 @@ from straybit.targets.compose.containers.application import PROJECT, Application
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
-from straybit.targets.compose.disks.copy_plan import Points
-from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
+from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES, Copies, list_volumes
 from straybit_faults.disk import protocol
 
 _UNDO_KEY = "copies"
 _ORIGINAL = "original"
 
 
+@dataclass(frozen=True)
+class _Copy:
+    """A single file is mounted by its `file` path on the engine's host, which is in the volume."""
+
+    volume: str
+    file: str = ""
+
+
 class FolderCopies:
-    """Create this before the application starts, so that the copies are removed after its end."""
+    """Create this before the application starts, so that the copies are removed after its end.
+
+    A *source* is the path of a bind mount on the engine's host. Methods raise EngineError.
+    """
 
     def __init__(
         self,
@@ -37,54 +47,79 @@ class FolderCopies:
         say: Callable[[str], None],
     ) -> None:
         self._services: Model = application.model["services"]
+        self._engine = application.engine
         self._guardian = guardian
         self._image = image
         self._say = say
         self._project = application.project
         self._run = f"{application.run_label}-copies"
-        self._by_source: dict[str, str] = {}
+        self._by_source: dict[str, _Copy] = {}
+        self._with_data: set[str] = set()
+        self._read_only: set[str] = set()
+        self._users: set[str] = set()
         guardian.set_undo(_UNDO_KEY, [])
 
-    @property
-    def names(self) -> list[str]:
-        """The volumes so far."""
-        return list(self._by_source.values())
+    def require(
+        self, services: Collection[str], sources: Iterable[str], *, with_data: Collection[str]
+    ) -> None:
+        """Keep these services from writing to any of the sources.
 
-    def require(self, points: Points) -> None:
-        """Copy the folders at these mount points. Raises EngineError."""
-        for source in self._sources(points):
+        The folders `with_data` must be copied. Any other source is read-only if it cannot be.
+        """
+        self._users.update(services)
+        self._with_data.update(with_data)
+        for source in dict.fromkeys([*with_data, *sources]):
             try:
-                self._copy(source)
+                self._keep({source: self._copy(source)})
             except VolumeRefusedError as error:
-                raise EngineError(f"`copy_mounts` cannot copy {source}: {error}.") from None
+                if source in with_data:
+                    raise EngineError(f"`copy_mounts` cannot copy {source}: {error}.") from None
+                self._read_only.add(source)
+                self._say(f"Mounting {_shown(source)} read-only. It cannot be copied: {error}.")
 
-    def attempt(self, points: Points) -> None:
-        """Like `require`, but leave out single files, and use no copy if any is too large."""
-        for source in filter(_may_be_folder, self._sources(points)):
+    def attempt(self, services: Collection[str], sources: Iterable[str]) -> None:
+        """Let these services use copies, too, but none if any source cannot be copied."""
+        copies = {}
+        for source in sources:
+            if source in self._by_source or source in self._read_only:
+                continue
             try:
-                self._copy(source)
+                copies[source] = self._copy(source)
             except VolumeRefusedError as error:
                 self._say(f"Using your own folders, since {source} cannot be copied: {error}.")
-                self._by_source.clear()
                 return
+        self._users.update(services)
+        self._keep(copies)
 
-    def _sources(self, points: Points) -> Iterator[str]:
-        for service, own in points.items():
-            mounts = bind_mounts_of(self._services[service])
-            yield from (mounts[point]["source"] for point in own)
+    def _keep(self, copies: dict[str, _Copy | None]) -> None:
+        for source, copy in copies.items():
+            if copy is not None:
+                self._by_source[source] = copy
+                kind = "file" if copy.file else "folder"
+                self._say(f"Using a copy of {_shown(source)}, so that {kind} stays as it is.")
+
+    def record(self) -> Copies:
+        """Return the copies so far."""
+        folders = {source: one.volume for source, one in self._by_source.items() if not one.file}
+        return Copies(
+            data=frozenset(folders[source] for source in self._with_data),
+            others=frozenset(folders[source] for source in folders.keys() - self._with_data),
+            files=frozenset(copy.file for copy in self._by_source.values() if copy.file),
+        )
 
     def mounts(self) -> dict[str, list[dict[str, Any]]]:
         """Return the new mounts of each service. Those that shared a folder share its copy."""
         by_service = defaultdict(list)
-        for name, service in self._services.items():
-            for mount in bind_mounts_of(service).values():
-                if volume := self._by_source.get(mount["source"]):
-                    by_service[name].append(_as_volume(mount, volume))
+        for name in sorted(self._users):
+            for mount in bind_mounts_of(self._services[name]).values():
+                if copy := self._by_source.get(mount["source"]):
+                    by_service[name].append(_on_copy(mount, copy))
+                elif mount["source"] in self._read_only:
+                    by_service[name].append({**mount, "read_only": True})
         return by_service
 
-    def _copy(self, source: str) -> None:
-        if source in self._by_source:
-            return
+    def _copy(self, source: str) -> _Copy | None:
+        """Return None for something that stores nothing, such as a socket."""
         volume = f"{self._run}-{secrets.token_hex(4)}"
         labels = {RUN: self._run, OWNER: this_owner()}
         options = [
@@ -93,30 +128,37 @@ class FolderCopies:
         self._guardian.set_undo(_UNDO_KEY, [Removal(self._run)])
         self._guardian.do(DockerCall(("volume", "create", *options, volume)))
 
-        folder = Path(source.replace("$$", "$"))  # as compose prints it
         agent = AgentContainer(
-            self._image, (), snapshot=volume, folders={_ORIGINAL: str(folder)}, labels=labels
+            self._image, (), snapshot=volume, folders={_ORIGINAL: _path(source)}, labels=labels
         )
         with closing(agent):
             try:
-                agent.do(protocol.CopyFolder(_ORIGINAL, MAX_VOLUME_BYTES))
+                kind = agent.do(protocol.CopyMount(_ORIGINAL, MAX_VOLUME_BYTES))
             except EngineError as error:
-                if "source path does not exist" not in str(error):  # a bind mount would be empty
+                if "source path does not exist" not in str(error):
                     raise
-        self._by_source[source] = volume
-        self._say(f"Using a copy of {os.path.relpath(folder)}, so that folder stays as it is.")
+                kind = "folder"  # a bind mount would be an empty one
+        if kind == "folder":
+            return _Copy(volume)
+        if source in self._with_data:
+            raise VolumeRefusedError("it is no folder")
+        if kind == "special":
+            return None
+        folder = list_volumes(self._engine)[volume]["Mountpoint"]
+        return _Copy(volume, f"{folder}/{protocol.COPIED_FILE}")
 
 
-def _may_be_folder(source: str) -> bool:
-    return os.path.isdir(source) or not os.path.exists(source)  # noqa: PTH110, PTH112 - they ignore what this user may not see
+def _path(source: str) -> str:
+    return source.replace("$$", "$")  # as compose prints it
 
 
-def _as_volume(mount: Model, volume: str) -> dict[str, Any]:
+def _shown(source: str) -> str:
+    return os.path.relpath(_path(source))
+
+
+def _on_copy(mount: Model, copy: _Copy) -> dict[str, Any]:
     """As with a bind mount, the image's own files at that place stay hidden."""
-    return {
-        "type": "volume",
-        "source": volume,
-        "target": mount["target"],
-        "read_only": mount.get("read_only", False),
-        "volume": {"nocopy": True},
-    }
+    place = {"target": mount["target"], "read_only": mount.get("read_only", False)}
+    if copy.file:
+        return {"type": "bind", "source": copy.file, **place}
+    return {"type": "volume", "source": copy.volume, "volume": {"nocopy": True}, **place}

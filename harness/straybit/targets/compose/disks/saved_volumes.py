@@ -99,7 +99,7 @@ class SavedVolumes:
         )
         # After `kill -9`, the guardian must not start the nodes in the middle of a restore.
         undo: list[DockerCall | Removal] = [DockerCall(("wait", self._agent.name), may_fail=True)]
-        if self._created.are_temporary:
+        if self._created.temporary.issuperset(self.names):
             undo.append(Removal(self._application.run_label))
             undo.append(DockerCall(("volume", "rm", snapshot.name), may_fail=True))
         self._guardian.set_undo(_UNDO_KEY, undo)

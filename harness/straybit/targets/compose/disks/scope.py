@@ -55,6 +55,8 @@ class RestoreScope:
     data_mounts: Collection[ForeignMount] = ()
     refusals: Mapping[str, str] = field(default_factory=dict)
     """Any other reason why a container cannot be rolled back."""
+    exposures: Mapping[str, ForeignMount] = field(default_factory=dict)
+    """For a container, a place of the user's that could keep what a rollback of it discards."""
 
     def foreign_data(self, *names: str) -> list[ForeignMount]:
         """Return the data outside plain volumes that these containers depend on."""
@@ -66,7 +68,13 @@ class RestoreScope:
         needed = self.dependencies.of(names)
         reasons = list(map(_explain, self.foreign_data(*names)))
         reasons += [text for name, text in self.refusals.items() if service_of(name) in needed]
-        return next(iter(reasons), "")
+        return next(iter(reasons), "") or self.describe_exposure(*names)
+
+    def describe_exposure(self, *names: str) -> str:
+        """Return how a rollback of these containers could harm the user's files, or ""."""
+        needed = self.dependencies.of(names)
+        exposed = (one for name, one in self.exposures.items() if service_of(name) in needed)
+        return next(map(_explain_exposure, exposed), "")
 
     def nodes(self) -> dict[str, NodeMounts]:
         """Return the mounts of the containers that are rolled back. All others are left alone."""
@@ -79,6 +87,20 @@ def replica_sets(hints: Hints) -> Iterator[Collection[str]]:
     for commands in (hints.read, hints.get, hints.state):
         for command in set(commands.values()):
             yield [service for service, own in commands.items() if own == command]
+
+
+def _explain_exposure(exposed: ForeignMount) -> str:
+    remedy = "Use a plain volume of this project"
+    if exposed.can_be_copied:
+        remedy = (
+            "To test a copy, list its folders in `copy_mounts`, "
+            "and let straybit create the containers and volumes"
+        )
+    return (
+        f"{exposed.container} can write to {exposed.point}, which is {exposed.kind}. "
+        f"That would keep files of a test whose data is discarded. {remedy}. "
+        "If it only holds settings, mount it with `:ro`"
+    )
 
 
 def _explain(foreign: ForeignMount) -> str:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
@@ -11,11 +12,14 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks.data_mounts import select_data_mounts
 from straybit.targets.compose.disks.scope import Dependencies, RestoreScope, replica_sets
 from straybit.targets.compose.disks.volumes import (
+    Copies,
     ForeignMount,
     find_foreign_mounts,
     mounts_of,
     volumes_in,
 )
+from straybit.targets.compose.disks.write_access import select_writable
+from straybit_faults.disk.protocol import NodeMounts
 
 _Containers = Mapping[str, ContainerDetails]
 
@@ -23,9 +27,10 @@ _Containers = Mapping[str, ContainerDetails]
 class ScopeFinder:
     """Methods raise BackendError. `ComposeHost` supplies `calls` and `save_points`."""
 
-    def __init__(self, services: ComposeServices, image: str) -> None:
+    def __init__(self, services: ComposeServices, image: str, copies: Copies) -> None:
         self._services = services
         self._image = image
+        self._copies = copies
         self.calls: Callable[[], Collection[tuple[str, str]]] = tuple
         self.save_points: Callable[[], Mapping[str, str]] = dict
         self._latest: tuple[list[str], RestoreScope] | None = None
@@ -41,14 +46,12 @@ class ScopeFinder:
         """Look again next time, since the nodes may begin to use another folder."""
         self._latest = None
 
-    def with_copies(
-        self, stores: Collection[str], copies: Collection[str]
-    ) -> tuple[RestoreScope, list[ForeignMount]]:
-        """Return the scope if just the folders with data of these `stores` were copied, and those.
-
-        `copies` are the volumes that stand in for any folders now.
-        """
-        scope = self._find(copies)
+    def with_copies(self, stores: Collection[str]) -> tuple[RestoreScope, list[ForeignMount]]:
+        """Return the scope if `copy_mounts` had these stores' folders with data, and those."""
+        containers = self._inspect_all()
+        foreign = list(find_foreign_mounts(self._services.application, containers))
+        foreign += _as_bind_mounts(containers, self._copies.volumes)
+        scope = self._scope_of(containers, foreign, self._select_data(foreign))
         folders = [one for one in scope.foreign_data(*stores) if one.can_be_copied]
         others = [one for one in scope.data_mounts if one not in folders]
         mounts = dict(scope.mounts)
@@ -57,28 +60,63 @@ class ScopeFinder:
         refusals = dict(self._find_refusals(mounts))
         return RestoreScope(scope.dependencies, mounts, others, refusals), folders
 
-    def _find(self, copies: Collection[str] = ()) -> RestoreScope:
+    def _inspect_all(self) -> _Containers:
+        return {name: self._services.inspect(name) for name in self._services.names}
+
+    def _select_data(self, mounts: Sequence[ForeignMount]) -> list[ForeignMount]:
+        if not mounts:
+            return []
+        points = self.save_points()
         services = self._services
-        containers = {name: services.inspect(name) for name in services.names}
-        foreign = list(find_foreign_mounts(services.application, containers))
-        foreign += _as_bind_mounts(containers, copies)
+        return list(select_data_mounts(services, mounts, image=self._image, save_points=points))
+
+    def _find(self) -> RestoreScope:
+        containers = self._inspect_all()
+        foreign = list(find_foreign_mounts(self._services.application, containers))
+        unlisted = list(_as_bind_mounts(containers, self._copies.others))
+        with_data = self._select_data([*foreign, *unlisted])
+        # A copy with data is a volume like any other. One with settings must not be emptied.
+        as_volumes = self._copies.others.intersection(one.mount.name for one in with_data)
+        left_alone = [one for one in (*foreign, *unlisted) if one.mount.name not in as_volumes]
+        data = [one for one in with_data if one.mount.name not in as_volumes]
+        scope = self._scope_of(containers, left_alone, data)
+        own_files = [one for one in foreign if not self._copies.include(one.mount)]
+        exposures = self._find_exposures(containers, scope.nodes(), own_files)
+        return replace(scope, exposures=dict(exposures))
+
+    def _scope_of(
+        self, containers: _Containers, left_alone: Iterable[ForeignMount], data: list[ForeignMount]
+    ) -> RestoreScope:
         mounts = {name: mounts_of(container) for name, container in containers.items()}
-        for one in foreign:
+        for one in left_alone:
             mounts[one.container][one.point] = None
         mounts = {name: own for name, own in mounts.items() if volumes_in(own)}
-        if foreign:
-            points = self.save_points()
-            foreign = list(
-                select_data_mounts(services, foreign, image=self._image, save_points=points)
-            )
-        refusals = dict(self._find_refusals(mounts))
-        return RestoreScope(self._find_dependencies(containers), mounts, foreign, refusals)
+        unused = self._copies.others - volumes_in(*mounts.values())
+        unused -= {one.mount.name for one in data}
+        dependencies = self._find_dependencies(containers, ignored=unused)
+        return RestoreScope(dependencies, mounts, data, dict(self._find_refusals(mounts)))
 
-    def _find_dependencies(self, containers: _Containers) -> Dependencies:
+    def _find_exposures(
+        self,
+        containers: _Containers,
+        nodes: Mapping[str, NodeMounts],
+        own_files: Collection[ForeignMount],
+    ) -> Iterator[tuple[str, ForeignMount]]:
+        """A container that only reads a node's volume, as for backups, sees the same data."""
+        for name, container in containers.items():
+            owners = [one for one in nodes if volumes_in(nodes[one]) & set(container.volumes)]
+            mounts = [one for one in own_files if one.container == name] if owners else []
+            for one in select_writable(self._services, name, mounts, image=self._image)[:1]:
+                yield from ((owner, one) for owner in owners)
+
+    def _find_dependencies(
+        self, containers: _Containers, *, ignored: Collection[str]
+    ) -> Dependencies:
+        """Sharing one of the `ignored` volumes makes no peers."""
         hints = self._services.hints
         sharers = defaultdict(set)
         for name, container in containers.items():
-            for volume in volumes_in(mounts_of(container)):
+            for volume in volumes_in(mounts_of(container)).difference(ignored):
                 sharers[volume].add(service_of(name))
         known = map(service_of, filter(self._services.known_store, containers))
         return Dependencies(

@@ -11,6 +11,7 @@ from typing import Any
 from straybit.backends.containers.containers import ONE_OFF, service_of
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary, Mount
 from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
@@ -19,7 +20,6 @@ from straybit_faults.disk.protocol import NodeMounts
 MAX_VOLUME_BYTES = 5 * 10**9
 """The limit for all volumes together. The nodes stand still while they are copied."""
 
-_ANONYMOUS_NAME = re.compile("[0-9a-f]{64}")
 _WILDCARD = re.compile(r"[*?\[]")
 
 
@@ -61,6 +61,27 @@ def mounts_of(container: ContainerDetails) -> NodeMounts:
 def volumes_in(*nodes: NodeMounts) -> set[str]:
     """Return the names of the volumes that these nodes can write to."""
     return {volume for mounts in nodes for volume in mounts.values() if volume}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Copies:
+    """What stands in for the user's folders and files during a run."""
+
+    data: frozenset[str] = frozenset()
+    """The volumes for the folders in `copy_mounts`."""
+    others: frozenset[str] = frozenset()
+    """The volumes for other folders. Faults leave them alone, unless they may hold data."""
+    files: frozenset[str] = frozenset()
+    """The paths of the copies of single files, which are bind mounts."""
+
+    @property
+    def volumes(self) -> frozenset[str]:
+        """The volumes for all folders."""
+        return self.data | self.others
+
+    def include(self, mount: Mount) -> bool:
+        """Return whether a mount is one of them."""
+        return mount.name in self.volumes or mount.source in self.files
 
 
 @dataclass(frozen=True)
@@ -112,7 +133,7 @@ def _describe_foreign(volume: Mapping[str, Any], application: ContainerGroup) ->
         return "a volume with a driver or options, and so may be a folder of the host or a share"
     declarations = (application.model.get("volumes") or {}).values()
     declared = [entry for entry in declarations if entry.get("name") == volume["Name"]]
-    if not declared and _ANONYMOUS_NAME.fullmatch(volume["Name"]):
+    if not declared and ANONYMOUS_NAME.fullmatch(volume["Name"]):
         return ""
     # A volume keeps the project's label if the file declares it external later.
     is_external = any(entry.get("external") for entry in declared)

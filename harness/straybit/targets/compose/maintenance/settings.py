@@ -44,8 +44,10 @@ def own_config(container: Reply, image: Reply, service: Model) -> dict[str, Any]
     return config
 
 
-def host_config(container: Reply, *, emptied: Collection[str] = ()) -> dict[str, Any]:
-    """Return the `HostConfig` with the same volumes, but new ones at the `emptied` points."""
+def host_config(
+    container: Reply, *, emptied: Collection[str] = (), read_only: Collection[str] = ()
+) -> dict[str, Any]:
+    """Return the `HostConfig` with the same mounts, but new volumes at the `emptied` points."""
     config = dict(container["HostConfig"])
     mounts = {mount["Target"].rstrip("/"): mount for mount in config.get("Mounts") or ()}
     binds = {bind.split(":")[:2][-1].rstrip("/"): bind for bind in config.get("Binds") or ()}
@@ -58,6 +60,10 @@ def host_config(container: Reply, *, emptied: Collection[str] = ()) -> dict[str,
         elif mount["Type"] == "volume":  # an anonymous one must now be named
             binds.pop(point, None)
             mounts[point] = {**mounts.get(point, volume), "Source": mount["Name"]}
+        if point in read_only:
+            binds.pop(point, None)
+            bind = {"Type": "bind", "Source": mount["Source"], "Target": point}
+            mounts[point] = {**mounts.get(point, bind), "ReadOnly": True}
     return config | {"Binds": list(binds.values()), "Mounts": list(mounts.values())}
 
 

@@ -27,6 +27,7 @@ def create_substitute(
     disks: PrivateDisks,
     image: str = "",
     emptied: Collection[str] = (),
+    read_only: Collection[str] = (),
 ) -> str:
     """Return the id of a new container that goes with the `disks`. Raises EngineError."""
     old = engine.ask(lambda api: api.inspect_container(id), "a container cannot be inspected")
@@ -40,7 +41,7 @@ def create_substitute(
     body |= {
         "Image": image or old["Image"],
         "Labels": labels,
-        "HostConfig": settings.host_config(old, emptied=emptied),
+        "HostConfig": settings.host_config(old, emptied=emptied, read_only=read_only),
         "NetworkingConfig": {"EndpointsConfig": main},
     }
     name = f"straybit-{secrets.token_hex(2)}-{labels[SUBSTITUTES]}"

@@ -45,6 +45,8 @@ class Upgrade(ClusterChange):
                 service=services.application.model["services"][service_of(name)],
                 disks=self._system.disks.private,
                 image=self._image,
+                # The new image may run as another user, who could write there.
+                read_only=self._system.disks.own_files_of(name),
             )
         return services.details[name].image != self._image_id
 

@@ -46,14 +46,18 @@ def endpoint_of(services: ComposeServices, service: str, hint: S3Hint) -> S3Endp
     )
 
 
-def remove_bucket(endpoints: S3Endpoints, say: Callable[[str], None]) -> None:
-    """Remove straybit's bucket, or say that it is left."""
+def remove_bucket(
+    endpoints: S3Endpoints,
+    say: Callable[[str], None],
+    outlives_run: Callable[..., bool] = lambda *_: True,
+) -> None:
+    """Remove straybit's bucket, or say that it is left. See `ClusterDisks.outlives_run`."""
     if not endpoints.by_service:
         return
     say(f"Removing the bucket {endpoints.bucket}.")
     if not is_stopping():
         time.sleep(endpoints.late_uploads_for_s())  # S3 cannot list or cancel them
-    if left := endpoints.remove_bucket():
+    if (left := endpoints.remove_bucket()) and outlives_run(*endpoints.by_service):
         say(left)
 
 

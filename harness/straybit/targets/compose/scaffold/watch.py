@@ -67,7 +67,7 @@ def watch_application(application: Application, say: Say) -> SeenApplication:
                     session, host, hints, say, is_described=application.description is not None
                 ).run()
             finally:
-                remove_bucket(host.s3_endpoints, say)
+                remove_bucket(host.s3_endpoints, say, session.disks.outlives_run)
 
 
 class _Watch:
