@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from typing import Protocol
 
 from straybit.chaos.errors import UnsupportedError
@@ -44,6 +45,12 @@ class Arrival(MemberChange, Protocol):
 
     def await_start(self) -> None:
         """Wait while it `is_starting`, for as long as a node may take to start."""
+
+    def cut_off(self, *, from_test: bool) -> AbstractContextManager[None]:
+        """Let it reach no other node during a block. With `from_test`, it reaches no host."""
+
+    def search_volumes(self, pattern: str, *, shared: bool) -> set[str]:
+        """Return the matches in the volumes that are only its own, or in the `shared` ones."""
 
 
 class Maintenance:

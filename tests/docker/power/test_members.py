@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from straybit import Join, Kill, Retire, TrialFailed
+from straybit import InvalidTrial, Join, Kill, Retire, TrialFailed
 from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.cluster import restore_volumes
 from straybit.chaos.errors import UnsupportedError
@@ -65,6 +65,33 @@ def test_a_new_node_must_get_all_data(file, start, project):
     restore_volumes(cluster)
     assert containers_of(project) == before
     assert f"{project}_spare" not in ask_docker(["volume", "ls"])
+
+
+SERVER = "touch /data/ids; exec python -m http.server --directory=/data"
+FETCH = "python -c \"import urllib.request as r; print(r.urlopen('http://$$UPSTREAM:8000/ids').read())\""
+
+
+@pytest.mark.parametrize(
+    "read", [FETCH, "cat /data/ids $$(ls /feed/ids)"], ids=["network", "volume"]
+)
+def test_a_read_that_a_peer_answers_proves_nothing(file, start, read):
+    """Only the files can tell then, and they show that one of the two has a copy."""
+    model = json.loads(file.read_text())
+    model["x-straybit"]["read"] = {"nodes": read}
+    services = model["services"]
+    services["a"]["command"] = ["sh", "-c", SERVER]
+    for name in ("right", "empty"):
+        services[name]["command"][-1] = f"python -m http.server & {services[name]['command'][-1]}"
+    for service in services.values():
+        service["environment"] = {"UPSTREAM": "a"}
+    file.write_text(json.dumps(model))
+    cluster = start(file, budget_s=20)
+
+    with pytest.raises(InvalidTrial, match="nothing shows whether empty has got the data"):
+        cluster.trial(Join("empty")).play()
+    restore_volumes(cluster)
+    why = cluster.trial(Join("right")).play().why
+    assert f"right had all data {'in its files' if read == FETCH else 'within'}" in why
 
 
 def test_a_stopped_container_and_its_volume_stay_as_they_are(file, start, project):

@@ -9,8 +9,9 @@ from functools import partial
 import msgspec
 
 from straybit.chaos.durations import format_duration
-from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.faults.fault import Fault
+from straybit.chaos.faults.own_copy import CopyEvidence, find_evidence
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.maintenance import MemberChange
 from straybit.chaos.site import Site
@@ -120,6 +121,8 @@ class _Joined(_Change):
         self._newcomers: list[Newcomer] = []
         self._started_at = 0.0
         self._took_s: float | None = None
+        self._evidence: set[CopyEvidence] = set()
+        self._obstacle = ""
 
     def _concerns(self, store: Store) -> bool:
         return store in self._roles
@@ -149,12 +152,25 @@ class _Joined(_Change):
             self._took_s = self._site.clock.now() - self._started_at
         return lines
 
+    def _gather_evidence(self) -> set[CopyEvidence]:
+        """Look for the node's own copy once, at the end of a trial in which it has shown data."""
+        if self._took_s is not None and not self._evidence:
+            find = partial(find_evidence, node=self._node, arrival=self._arrival)
+            try:
+                self._evidence = {find(newcomer.keys) for newcomer in self._newcomers}
+            except InvalidTrial as error:
+                self._evidence, self._obstacle = {CopyEvidence.NONE}, error.reason
+        return self._evidence
+
     def describe_effect(self) -> str:
-        if self._took_s is None or not self._newcomers:
+        evidence = self._gather_evidence()
+        if self._took_s is None or not evidence or CopyEvidence.NONE in evidence:
             return ""
         data = (
             "all data" if all(one.is_replica for one in self._newcomers) else "a share of the data"
         )
+        if CopyEvidence.FILES in evidence:
+            return f"{self._node} had {data} in its files by the end of the trial"
         return f"{self._node} had {data} within {format_duration(self._took_s)} of its start"
 
     def describe_halt(self) -> str:
@@ -164,11 +180,20 @@ class _Joined(_Change):
         return self._site.maintenance.quote_log(self._node)
 
     def explain_doubt(self) -> str:
-        if self._newcomers:
+        unknown = f"nothing shows whether {self._node} has got the data"
+        if not self._newcomers:
+            return (
+                f"{unknown}. It is described like {self._member}, "
+                "which needs a driver, or a `read` that prints its own copy"
+            )
+        if CopyEvidence.NONE not in self._gather_evidence():
             return ""
+        if self._obstacle:
+            return f"{unknown}: {self._obstacle}"
         return (
-            f"nothing shows whether {self._node} has got the data. It is described like "
-            f"{self._member}, which needs a driver, or a `read` that prints its own copy"
+            f"{unknown}. Its reads may come from another node: they depend on the network or on "
+            "a shared volume, and its own volumes lack that data. "
+            "Check that it keeps data, and that `read` prints its own copy"
         )
 
 

@@ -32,7 +32,7 @@ class Newcomer:
         self, keys: UniqueKeys, node: str, send_through: Callable[[Collection[str]], None]
     ) -> None:
         self.is_replica = node in keys.path.replicas
-        self._keys = keys
+        self.keys = keys
         self._node = node
         self._send_through = send_through
         self._earlier = keys.kept_keys()
@@ -52,8 +52,8 @@ class Newcomer:
         if self._is_in_use:
             return
         self._is_in_use = True
-        if self._node in self._keys.path.writers:
-            self._keys.layout.writers += (self._node,)
+        if self._node in self.keys.path.writers:
+            self.keys.layout.writers += (self._node,)
         self._send_through([self._node])
 
     def describe_lack(self) -> Iterator[str]:
@@ -61,9 +61,9 @@ class Newcomer:
         if self._has_all:
             return
         node = self._node
-        known = self._keys.kept_keys()
-        holdings = self._keys.read_everywhere(TrialStage.INTERLUDE)
-        log = self._keys.so_far()
+        known = self.keys.kept_keys()
+        holdings = self.keys.read_everywhere(TrialStage.INTERLUDE)
+        log = self.keys.so_far()
         shown = _shown_by(holdings[node], known)
         if log.layout.replicates_one_log and not self.is_replica:
             self._find_shard(log, holdings, shown)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 
 from straybit.backends.clock import LIVE
@@ -18,10 +19,11 @@ from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.node_disks import explaining
 from straybit.targets.compose.disks.stops import kill_each
-from straybit.targets.compose.disks.volumes import volumes_in
+from straybit.targets.compose.disks.volumes import list_volumes, volumes_in
 from straybit.targets.compose.maintenance import descriptions
 from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.maintenance.substitutes import create_substitute
+from straybit.targets.compose.network.traffic import TEST
 from straybit.targets.compose.node_names import container_of
 from straybit.targets.compose.system import START_POLL_S, ComposeSystem
 from straybit.waiting import waiting_for
@@ -54,17 +56,9 @@ class NewNode(ClusterChange):
         super().__init__(system, [self.peer], fault)
         with self._explaining():
             self._require_attachment()
-            self._require_own_read()
             self._emptied, self._shared = self._sort_mounts()
         self._peers_ports = self._ports_of(self.peer)
         self._peers_state = host.services.baseline_states.get(container_of(self.peer))
-
-    def _require_own_read(self) -> None:
-        if descriptions.names_itself(self._services.hints, service_of(self.peer)):
-            raise VolumeRefusedError(
-                f"the `read` of {self.peer} has that name in it, so it would not read the new "
-                "node. Let it ask localhost"
-            )
 
     def _sort_mounts(self) -> tuple[list[str], list[str]]:
         """Return the points that get new volumes, and those that it shares with other nodes."""
@@ -124,9 +118,17 @@ class NewNode(ClusterChange):
             "environment": {variable: offline[variable] for variable in unset},
         }
         options = ["--no-start", "--no-deps", "--no-recreate", f"--scale={name}=1"]
-        override = json.dumps({"services": {name: additions}})
+        volumes = {key: {"labels": disks.labels} for key in self._missing_volumes()}
+        override = json.dumps({"services": {name: additions}, "volumes": volumes})
         disks.guardian.do(self._application.compose("up", *options, name, added=override))
         return self._application.by_name()[name].id
+
+    def _missing_volumes(self) -> Iterator[str]:
+        """Yield the named volumes that compose may create, such as one that the node only reads."""
+        existing = list_volumes(self._engine)
+        for key, volume in self._model.get("volumes", {}).items():
+            if not volume.get("external") and volume["name"] not in existing:
+                yield key
 
     # -- during it ---------------------------------------------------------------------------------
 
@@ -186,6 +188,27 @@ class NewNode(ClusterChange):
         timeout_s = self._services.start_timeout_s
         with waiting_for(f"{self._name} to listen", timeout_s):
             LIVE.wait_until(lambda: not self.is_starting(), timeout_s, every_s=START_POLL_S)
+
+    @contextmanager
+    def cut_off(self, *, from_test: bool) -> Iterator[None]:
+        """See Arrival."""
+        node = self._host.node_of(self._name)
+        with self._explaining():
+            others = set(self._host.require_attachment().sidecars.book.services) - {node}
+            if from_test:  # a published port may lead to a peer
+                others.add(TEST)
+            pairs = [pair for other in others for pair in ((node, other), (other, node))]
+            with self._host.cut(pairs):
+                yield
+
+    def search_volumes(self, pattern: str, *, shared: bool) -> set[str]:
+        """See Arrival."""
+        details = self._services.details
+        others = (details[name] for name in self._services.names if name != self._name)
+        in_common = {volume for container in others for volume in container.volumes}
+        names = {one for one in details[self._name].volumes if (one in in_common) == shared}
+        with self._explaining():
+            return self._system.disks.matches_in(names, pattern)
 
     def _ports_of(self, node: str) -> set[int]:
         sidecars = self._host.require_attachment().sidecars

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -29,12 +28,6 @@ def with_service(hints: Hints, service: str, *, like: str, port: int | None) -> 
             stores[name] = replace(store, nodes=extended(store.nodes), port=ports)
     groups = {name: extended(services) for name, services in hints.groups.items()}
     return replace(hints, stores=stores, groups=groups, **changes)
-
-
-def names_itself(hints: Hints, service: str) -> bool:
-    """Return whether a service has a `read` that would still ask it if another one ran that."""
-    command = hints.read.get(service, "")
-    return bool(re.search(rf"(?<![\w-]){re.escape(service)}(?![\w-])", command))
 
 
 def role_of(hints: Hints, service: str) -> Iterable[str]:

@@ -1,0 +1,69 @@
+"""Find out whether the data that a new node shows is its own, or that of a peer which it asks.
+
+Theory of operation.
+Once the workload has stopped, the node is read twice: as usual, and cut off from all others.
+If it shows the same both times, no peer has answered for it.
+A read that needs a quorum fails then, and one of a shared volume works without any network.
+In these two cases, the node's own volumes must have every write that it has shown.
+None of these reads goes into the log, since the cut is no fault of the trial.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from enum import Enum, auto
+
+from straybit.chaos.maintenance import Arrival
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, key_of
+
+MIN_CUT_S = 3.0
+SLOWDOWN = 3
+"""During the cut, a read may take this many times as long as before."""
+
+
+class CopyEvidence(Enum):
+    """What shows that a node has the data."""
+
+    NONE = auto()
+    FILES = auto()
+    """Only its files do, so its reads may not tell since when."""
+    READS = auto()
+
+
+def find_evidence(keys: UniqueKeys, node: str, arrival: Arrival) -> CopyEvidence:
+    """Return what shows that a node has its own copy of what it shows. Raises InvalidTrial."""
+    began = keys.clock.now()
+    shown = _read(keys, node, keys.kept_keys(), keys.store.timeout_s)
+    timeout_s = max(MIN_CUT_S, SLOWDOWN * (keys.clock.now() - began))
+    if not shown:
+        return CopyEvidence.NONE
+
+    with keys.store.connection(node) as connection:
+        is_read_inside = connection.starts_processes
+    with arrival.cut_off(from_test=is_read_inside):
+        shown_alone = _read(keys, node, shown, timeout_s)
+
+    def has_all(found: Collection[str]) -> bool:
+        log, now = keys.so_far(), keys.clock.now()
+        owed = {key for key in shown if not log.may_have_expired(key, now)}
+        return bool(owed) and owed.issubset(found)
+
+    def in_files(*, shared: bool) -> set[str]:
+        return set(map(key_of, arrival.search_volumes(KEY_OR_VALUE_PATTERN, shared=shared)))
+
+    reads_alone = has_all(shown_alone)
+    if reads_alone and shown.isdisjoint(in_files(shared=True)):
+        return CopyEvidence.READS
+    if not has_all(in_files(shared=False)):
+        return CopyEvidence.NONE
+    return CopyEvidence.READS if reads_alone else CopyEvidence.FILES
+
+
+def _read(keys: UniqueKeys, node: str, wanted: set[str], timeout_s: float) -> set[str]:
+    """Return those of the keys that the node shows."""
+    try:
+        with keys.store.connection(node, timeout_s) as connection:
+            return wanted.intersection(connection.read(sorted(wanted)))
+    except Exception:  # a user's command or client may raise anything
+        return set()
