@@ -1,4 +1,4 @@
-"""Real servers on loopback: RabbitMQ, MongoDB, memcached and NATS."""
+"""Real servers on loopback: RabbitMQ, MongoDB, memcached, etcd and NATS."""
 
 from __future__ import annotations
 
@@ -113,19 +113,31 @@ def memcached() -> Iterator[Address]:
 
 
 @contextmanager
-def nats() -> Iterator[Address]:
-    """A NATS server with JetStream."""
+def etcd(*options: str) -> Iterator[Address]:
+    """A single member of etcd."""
     port = free_port()
+    client, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{free_port()}"
     with TemporaryDirectory(prefix="straybit-") as folder:
         command = [
-            program("nats-server", "nats-server"),
-            "-a",
-            "127.0.0.1",
-            "-p",
-            str(port),
-            "-js",
-            "-sd",
-            folder,
+            program("etcd", "etcd-server"),
+            f"--data-dir={folder}",
+            f"--listen-client-urls={client}",
+            f"--advertise-client-urls={client}",
+            f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}",
+            f"--initial-cluster=default={peer}",
         ]
-        with running(command, port) as address:
+        with running([*command, *options], port) as address:
+            yield address
+
+
+@contextmanager
+def nats(jetstream: str = "", more: str = "") -> Iterator[Address]:
+    """A NATS server with JetStream. The arguments are lines of its configuration."""
+    port = free_port()
+    with TemporaryDirectory(prefix="straybit-") as folder:
+        settings = Path(folder, "nats.conf")
+        lines = [f'listen: "127.0.0.1:{port}"', more, "jetstream {", f'store_dir: "{folder}"']
+        settings.write_text("\n".join([*lines, jetstream, "}"]))
+        with running([program("nats-server", "nats-server"), "-c", str(settings)], port) as address:
             yield address

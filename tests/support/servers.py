@@ -138,7 +138,7 @@ def _new_database(user: str | None) -> bytes:
 
 
 @contextmanager
-def postgres(*, tls: bool = False) -> Iterator[Address]:
+def postgres(*more: str, tls: bool = False) -> Iterator[Address]:
     """A PostgreSQL server; it refuses to run as root, so root runs it as the package's own user."""
     user = "postgres" if os.getuid() == 0 else None
     with TemporaryDirectory(
@@ -167,7 +167,7 @@ def postgres(*, tls: bool = False) -> Iterator[Address]:
             f"listen_addresses=127.0.0.1 fsync=off wal_level=logical ssl={'on' if tls else 'off'}"
         )
         options = f"-p {port} -k {folder}" + "".join(
-            f" -c {setting}" for setting in settings.split()
+            f" -c {setting}" for setting in [*settings.split(), *more]
         )
         run([*control, "-l", f"{folder}/log", "-o", options, "start"])
         try:
@@ -191,7 +191,7 @@ def free_port() -> int:
 
 
 @contextmanager
-def mariadb() -> Iterator[Address]:
+def mariadb(*settings: str) -> Iterator[Address]:
     """A MariaDB server with an empty database `shop`; root may log in without a password."""
     user = "mysql" if os.getuid() == 0 else None
     with TemporaryDirectory(prefix="straybit-") as folder:
@@ -218,6 +218,7 @@ def mariadb() -> Iterator[Address]:
             f"--port={port}",
             f"--socket={folder}/socket",
             f"--pid-file={folder}/pid",
+            *settings,
         ]
         server = subprocess.Popen(
             [program("mariadbd", "mariadb-server"), "--no-defaults", *data, *options],

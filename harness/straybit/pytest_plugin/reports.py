@@ -209,7 +209,7 @@ def _explain_failure(
         if config.getoption("tbstyle") == "auto" and not config.getoption("fulltrace"):
             report.longrepr = shorten_failure(call.excinfo, item, replay)
         else:  # pytest puts an `E` before each line of the message
-            report.sections += _printed_tests(test)
+            report.sections += [*_missing_verdict(call.excinfo.value), *_printed_tests(test)]
     else:
         commands = replay
         if replay != whole_test:  # a trial alone lacks the test's own requests and assertions
@@ -221,6 +221,17 @@ def _explain_failure(
         _keep_logs(item, test)
     if test.storm_recorder is not None:
         test.storm_recorder.save()
+
+
+def _missing_verdict(error: BaseException) -> list[tuple[str, str]]:
+    """Return a section on an InvalidTrial, which pytest's tracebacks show like any error."""
+    from straybit.chaos.errors import InvalidTrial, TargetError  # noqa: PLC0415 - as above
+    from straybit.quoting import gate  # noqa: PLC0415 - as above
+    from straybit.report.console.failure import explain_error  # noqa: PLC0415 - as above
+
+    if not isinstance(error, InvalidTrial) or isinstance(error, TargetError):
+        return []
+    return [("straybit", gate.quote_lines(explain_error(error)))]
 
 
 def _printed_tests(test: ClusterTest) -> list[tuple[str, str]]:

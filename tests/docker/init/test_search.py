@@ -83,7 +83,8 @@ def test_a_node_reads_only_its_own_copy(project):
             with pytest.raises(OSError, match=r"1 of 3 copies .*allocation\.exclude"):
                 driver.require_health()
 
-    assert index not in project.run(f"docker compose exec -T {leader} {curl}/_cat/indices")
+    indices = f"{curl}/_cat/indices?expand_wildcards=all"
+    assert index not in project.run(f"docker compose exec -T {leader} {indices}")
 
 
 def test_a_failover_needs_a_replica(project, tmp_path):

@@ -25,9 +25,12 @@ def await_catch_up(observer: Observer, fault: Fault) -> bool:
     def probe() -> tuple[str, ...]:
         return Prober(observer).check_caught_up(since, only=fault.own_probe)
 
+    def is_in_vain() -> bool:
+        return bool(find_exits()) or Prober(observer).has_reached_limit()
+
     timeout_s = OVERRUN_FACTOR * history.budgets["recovered"]
     with waiting_for(f"{fault.services[0]} to catch up", timeout_s):
-        problems = observer.deadline(timeout_s).await_no_problems(probe, give_up=find_exits)
+        problems = observer.deadline(timeout_s).await_no_problems(probe, give_up=is_in_vain)
     if reasons := find_exits() or problems:
         history.halt = Halt(f"{fault.describe_halt()}: {reasons[0]}", since)
         observer.fetch_last_output()

@@ -15,7 +15,7 @@ from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.trial.prober import OVERRUN_FACTOR
+from straybit.chaos.trial.prober import OVERRUN_FACTOR, Prober
 from straybit.target import Backend, Exit
 from straybit.waiting import waiting_for
 from straybit_faults.client import ProxyError
@@ -109,10 +109,11 @@ def _await_working(
         return problems
 
     fault_at = fault_began_at(observer.history)
+    has_no_room = Prober(observer).has_reached_limit
     for workload in observer.workloads or ():
         if not workload.store.is_closed:
             for later_probe in workload.later_probes(fault_at):
-                if problems := new_deadline().await_no_problems(later_probe):
+                if problems := new_deadline().await_no_problems(later_probe, give_up=has_no_room):
                     return problems
     return problems
 

@@ -91,7 +91,8 @@ class Prober:
 
         def is_back() -> bool:
             probes = self._with_state(self._health_probes())
-            return not self._run_round(probes, stage=TrialStage.INTERLUDE)
+            problems = self._run_round(probes, stage=TrialStage.INTERLUDE)
+            return not problems or self.has_reached_limit()
 
         timeout_s = OVERRUN_FACTOR * self._history.budgets["recovered"]
         with waiting_for("the node to return", timeout_s):
@@ -237,10 +238,17 @@ class Prober:
             return history.budgets[budget]
         return OVERRUN_FACTOR * self._subject.timeout_s(history.budgets, budget)
 
+    def has_reached_limit(self) -> bool:
+        """Return whether a limit has taken the verdict, so that a trial need not wait any more."""
+        history = self._history
+        return not history.is_repair and bool(self._subject.system.limits_reached(history.start))
+
     def _should_give_up(self, deadline: Deadline) -> bool:
         """Return whether the round that has just failed is the last one."""
         history = self._history
         if history.halt or any(rot.rounds[-1].is_down for rot in history.rot):
+            return True
+        if self.has_reached_limit():
             return True
         wrong = history.last_state(TrialStage.RECOVERY).wrong
         is_everywhere = wrong and {damage.service for damage in wrong} == set(history.compared)

@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 
-from straybit.chaos.errors import EarlyLossError, TargetError, UnsupportedError
+from straybit.chaos.errors import EarlyLossError, InvalidTrial, TargetError, UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.workload.catalog import BY_NAME, WORKLOADS, WorkloadType
 from straybit.chaos.workload.pacer import WorkloadClock
@@ -162,7 +162,8 @@ class Workloads:
     def begin(self, name: str | None = None) -> WorkloadStart:
         """Replace the current workloads by the usual one, and any that has this `name`.
 
-        They store their first data. Raises EarlyLossError if a store loses some of that.
+        They store their first data. Raises EarlyLossError if a store loses some of that,
+        and InvalidTrial if one must not be written.
         In a storm, the current ones go on instead.
         """
         if self._storm is not None and self.current is not None:
@@ -174,6 +175,8 @@ class Workloads:
             return WorkloadStart()
         if self._log.selects_messages():
             return WorkloadStart(why_none="a toxic was waiting for other requests")
+        if objection := self._review_rooms():
+            raise InvalidTrial(objection)
 
         must_work = not self._log.active
         workloads: list[Workload] = []
@@ -187,9 +190,16 @@ class Workloads:
             return WorkloadStart(why_none=str(error), is_doubt=must_work)
         return self._start(workloads)
 
+    def _review_rooms(self) -> str:
+        """Return why some store must not be written. During a fault, the last answers hold."""
+        stores = () if self._log.active else self.stores_in_use
+        return next(filter(None, (store.review_room() for store in stores)), "")
+
     def _begin_next_round(self, workloads: WorkloadSet, storm: StormLoad) -> WorkloadStart:
         workloads.goes_on = not storm.is_last_round
         workloads.release()
+        if objection := self._review_rooms():
+            return WorkloadStart(why_none=objection, is_doubt=True)
         round_ = NextRound(
             dice=storm.dice, timeout_s=self.seed_timeout_s, is_last=storm.is_last_round
         )

@@ -119,6 +119,10 @@ class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
         """See Driver."""
         self._ask("DELETE", self._path("", "recurse"))
 
+    def keeps_data_in_memory(self) -> bool:
+        """See Driver."""
+        return True
+
     def log_end(self) -> int:
         """See LogDriver."""
         return int(self._statistics("raft")["last_log_index"])

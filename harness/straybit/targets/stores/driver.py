@@ -15,11 +15,14 @@ import select
 import socket
 import time
 from abc import abstractmethod
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import ClassVar, Generic, Self, TypeVar
 
 from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.stores.room import Room
+from straybit.targets.stores.listeners import Listener
 from straybit.targets.stores.node import S, StoreNode
 from straybit.targets.stores.settings import StoreSettings
 
@@ -55,7 +58,15 @@ class FollowerError(RefusedError):
         self.host = host
 
 
-class _UnansweredError(RefusedError, TimeoutError):
+class ServerError(OSError):
+    """The server has answered with an error. A write may still have had its effect."""
+
+
+class _UnreachedError(RefusedError):
+    """The connection has failed before the request, without a word from the server."""
+
+
+class _UnansweredError(_UnreachedError, TimeoutError):
     """The server has not even answered what comes before the request."""
 
 
@@ -69,12 +80,16 @@ class Driver(Connection, Generic[S, C]):
     kinds: ClassVar[frozenset[Kind]] = KINDS
     max_idle_s = math.inf
     """How long a login lasts without a request."""
+    server_errors: ClassVar[tuple[type[Exception], ...]] = (ServerError,)
+    """What its library raises if the server answers with an error."""
 
     def __init__(self, node: StoreNode[S], timeout_s: float) -> None:
         self.node = node
         self.settings = node.settings
         self.run = node.run
         self.timeout_s = timeout_s
+        self.room = Room()
+        """Counts its connection. Probes and the removal of data must always get one."""
         self._client: C | None = None
         self._cleanup = ExitStack()
         self._incarnation: object = None
@@ -92,6 +107,9 @@ class Driver(Connection, Generic[S, C]):
     def _as_refusal(self, error: Exception) -> RefusedError | None:
         """Return a refusal only if an error proves that the request had no effect."""
 
+    def _is_answer(self, error: Exception) -> bool:
+        return isinstance(error, self.server_errors)
+
     def _explain(self, error: Exception) -> str:
         return str(error) or type(error).__name__
 
@@ -106,6 +124,21 @@ class Driver(Connection, Generic[S, C]):
     def require_login(self) -> None:
         """Raise OSError unless the node answers this user."""
         self.get(ABSENT_KEY)
+
+    def find_listeners(self) -> Iterable[Listener]:
+        """Yield whatever else would get this run's writes. It writes nothing itself.
+
+        Raises RefusedError if the login may not see more, and OSError.
+        """
+        return ()
+
+    def find_limits(self) -> Iterable[Limit]:
+        """Yield the limits that this run shares with the user. Raises as `find_listeners` does."""
+        return ()
+
+    def keeps_data_in_memory(self) -> bool:
+        """Return whether the server needs more memory with each write."""
+        return False
 
     def require_candidacy(self) -> None:
         """Raise OSError if the node is set up never to lead."""
@@ -139,7 +172,8 @@ class Driver(Connection, Generic[S, C]):
         self._disconnect()
         if time.monotonic() - began >= self.timeout_s:
             return TimeoutError(f"no reply within {self.timeout_s:g} s")
-        return OSError(self._explain(error))
+        kind = ServerError if self._is_answer(error) else OSError
+        return kind(self._explain(error))
 
     def _wherever(self, send: Callable[[Self], T]) -> T:
         """Send a request here, or else to the node that this one names."""
@@ -169,6 +203,8 @@ class Driver(Connection, Generic[S, C]):
         if self._client is None or self._is_stale():
             self._disconnect()
             self._incarnation = self.node.incarnation()
+            self.room.add_connection(self.node.name)
+            self._cleanup.callback(self.room.remove_connection, self.node.name)
             began = time.monotonic()
             try:
                 self._client = self._open()
@@ -222,8 +258,15 @@ def before_sending() -> Iterator[None]:
 def _not_sent(error: OSError, prefix: str = "") -> RefusedError:
     if isinstance(error, RefusedError):
         return error
-    kind = _UnansweredError if isinstance(error, TimeoutError) else RefusedError
+    if isinstance(error, ServerError):
+        return RefusedError(str(error))
+    kind = _UnansweredError if isinstance(error, TimeoutError) else _UnreachedError
     return kind(f"{prefix}{error}")
+
+
+def has_answered(error: OSError) -> bool:
+    """Return whether an error of a driver is the server's own answer."""
+    return isinstance(error, ServerError | RefusedError) and not isinstance(error, _UnreachedError)
 
 
 def batches_of(keys: Collection[str]) -> Iterator[list[str]]:

@@ -8,18 +8,21 @@ from __future__ import annotations
 
 import json
 from base64 import b64encode
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from http.client import HTTPConnection
 from typing import Any, ClassVar, NamedTuple
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit
 from straybit.targets.stores.driver import FollowerError, LoginError, batches_of, before_sending
+from straybit.targets.stores.elasticsearch_room import find_aliases, find_flood_stage
 from straybit.targets.stores.elasticsearch_settings import (
     ElasticsearchSettings,
     IndexSettings,
     users_settings,
 )
 from straybit.targets.stores.http import HttpDriver, StatusError
+from straybit.targets.stores.listeners import Listener
 
 _NO_INDEX = "index_not_found_exception"
 _DENIED = (403, "security_exception")
@@ -27,6 +30,7 @@ _DENIED = (403, "security_exception")
 _DATA_ROLES = frozenset({"data", "data_content"})
 """A node needs one of these to get a copy of a new index."""
 _FIXED_SETTINGS = {
+    "index.hidden": "true",  # from the searches of all indices
     "index.number_of_shards": "1",
     "index.auto_expand_replicas": "false",
     "index.default_pipeline": "_none",
@@ -190,6 +194,19 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
         wanted = self._wanted_settings(indices)
         if changes := {name: value for name, value in wanted.items() if current.get(name) != value}:
             self._ask("PUT", f"{self.run.name}/_settings", changes)
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver."""
+        simulated = self._ask("POST", f"_index_template/_simulate_index/{self.run.name}")
+        legacy = self._ask("GET", "_template?filter_path=-*.mappings")
+        return find_aliases(self.run.name, simulated=simulated, legacy=legacy)
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver."""
+        cluster = self._ask("GET", "_cluster/settings?include_defaults&flat_settings")
+        for node in self._ask("GET", "_nodes/_local/stats/fs").get("nodes", {}).values():
+            if disk := node.get("fs", {}).get("total"):
+                yield from find_flood_stage(cluster, disk)
 
     def flush(self) -> None:
         """See Driver."""

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 from base64 import b64decode, b64encode
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from http.client import HTTPConnection
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit
 from straybit.targets.stores.driver import ABSENT_KEY, BATCH, FollowerError, LoginError, ranges_of
 from straybit.targets.stores.http import HttpDriver, HttpReply, StatusError, exchange
 from straybit.targets.stores.log_driver import LogDriver
@@ -17,6 +19,8 @@ from straybit.targets.stores.settings import StoreSettings
 
 TOKEN_LIFETIME_S = 60.0
 """A connection logs in again after resting this long. By default, a token lasts for 5 minutes."""
+
+_QUOTA = re.compile(rb"(?m)^etcd_server_quota_backend_bytes (\S+)")
 
 
 class EtcdSettings(StoreSettings, frozen=True, kw_only=True):
@@ -128,6 +132,20 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
     def remove_data(self) -> None:
         """See Driver."""
         self.ask("/v3/kv/deleterange", self._range("", ""))
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver. At its quota, the cluster takes no writes until an operator steps in."""
+        with self._reply("GET", "/metrics", None, {}) as reply:
+            quota = _QUOTA.search(reply.body)
+        if quota is None:
+            raise RefusedError("its /metrics do not show --quota-backend-bytes")
+        used = int(self.ask("/v3/maintenance/status", {})["dbSize"])
+        if (size := int(float(quota[1]))) > 0:  # a negative one turns it off
+            yield Limit("--quota-backend-bytes", size, used)
+
+    def keeps_data_in_memory(self) -> bool:
+        """See Driver. That is its index of all revisions, and the end of its log."""
+        return True
 
     def log_end(self) -> int:
         """See LogDriver."""

@@ -8,7 +8,7 @@ from http.client import HTTPConnection, HTTPMessage
 from typing import ClassVar, NamedTuple
 
 from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.targets.stores.driver import Driver
+from straybit.targets.stores.driver import Driver, ServerError
 from straybit.targets.stores.node import S
 
 
@@ -20,8 +20,8 @@ class HttpReply(NamedTuple):
     body: bytes
 
 
-class StatusError(OSError):
-    """The server has answered with an error."""
+class StatusError(ServerError):
+    """An error with its HTTP `status`."""
 
     def __init__(self, status: int, message: str) -> None:
         super().__init__(message or f"status {status}")

@@ -24,7 +24,13 @@ from straybit.chaos.workload.stores.broker import LOG_KINDS, POLL_S, LogPage, Me
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.targets.stores import kafka_requests as requests
 from straybit.targets.stores.broker import BrokerDriver
-from straybit.targets.stores.driver import FollowerError, LoginError, T, before_sending
+from straybit.targets.stores.driver import (
+    FollowerError,
+    LoginError,
+    ServerError,
+    T,
+    before_sending,
+)
 from straybit.targets.stores.kafka_channel import MECHANISMS, Channel, supported_among
 from straybit.targets.stores.kafka_consumer import GroupMember
 from straybit.targets.stores.kafka_directory import (
@@ -36,6 +42,7 @@ from straybit.targets.stores.kafka_directory import (
 )
 from straybit.targets.stores.kafka_records import PARTITION, build_batch, parse_page
 from straybit.targets.stores.kafka_settings import KafkaSettings
+from straybit.targets.stores.listeners import Listener
 
 # NOT_LEADER_OR_FOLLOWER is no refusal: a leader also says that if it steps down after the append.
 _REFUSALS = (
@@ -44,6 +51,7 @@ _REFUSALS = (
     errors.NotEnoughReplicasError,
 )
 _ALL_REPLICAS = -1
+_TOPIC_PREFIX = "straybit_"
 
 
 class KafkaDriver(BrokerDriver[KafkaSettings, Channel]):
@@ -51,6 +59,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel]):
 
     settings_type = KafkaSettings
     kinds = LOG_KINDS
+    server_errors = (ServerError, errors.BrokerResponseError)
 
     def __init__(self, node: KafkaNode, timeout_s: float) -> None:
         super().__init__(node, timeout_s)
@@ -135,7 +144,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel]):
         with self._request() as channel:
             view = requests.describe_cluster(channel, topic)
             if self._own_id not in view.hosts:
-                raise OSError(NOT_REGISTERED)
+                raise ServerError(NOT_REGISTERED)
         return view
 
     def _leader_of(self, topic: str) -> int:
@@ -166,6 +175,13 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel]):
             raise OSError("the topic has no leader")
         if self._own_id not in placement.in_sync:
             raise OSError("its copy of the topic is not in sync")
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver. Clients resolve their own patterns, so only a topic of ours reveals one."""
+        for group in self._ask(requests.groups_on, _TOPIC_PREFIX):
+            if not group.startswith(_TOPIC_PREFIX):
+                effect = f"the consumer group {group} subscribes to straybit's topics"
+                yield Listener(group, effect, f"Let its pattern leave out `{_TOPIC_PREFIX}.*`")
 
     # -- topics ------------------------------------------------------------------------------------
 

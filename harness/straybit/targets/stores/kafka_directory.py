@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 from kafka.errors import ClusterAuthorizationFailedError
 
 from straybit.targets.stores import kafka_requests as requests
-from straybit.targets.stores.driver import LoginError
+from straybit.targets.stores.driver import LoginError, ServerError
 from straybit.targets.stores.kafka_channel import Channel
 from straybit.targets.stores.kafka_settings import KafkaSettings
 from straybit.targets.stores.node import StoreNode
@@ -44,7 +44,7 @@ def identify(node: KafkaNode, channel: Channel, *, mechanism: str) -> None:
     except ClusterAuthorizationFailedError:
         broker_id = None if known else _find_id_by_host(node, view)
     if broker_id is None:
-        raise OSError(NOT_REGISTERED)
+        raise ServerError(NOT_REGISTERED)
     IDENTITIES[node] = Identity(view.cluster_id, broker_id, mechanism)
 
 

@@ -15,6 +15,8 @@ from kafka.protocol.admin import (
     DeleteGroupsRequest,
     DeleteTopicsRequest,
     DescribeConfigsRequest,
+    DescribeGroupsRequest,
+    ListGroupsRequest,
 )
 from kafka.protocol.consumer import FetchRequest, ListOffsetsRequest, OffsetFetchRequest
 from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
@@ -165,6 +167,19 @@ def committed_offset(channel: Channel, topic: str) -> int:
     (result,) = response.topics[0].partitions
     _check(result.error_code)
     return max(0, int(result.committed_offset))
+
+
+def groups_on(channel: Channel, prefix: str) -> list[str]:
+    """Return the groups of this coordinator with a member that names a topic with this prefix."""
+    listing = channel.ask(ListGroupsRequest(version=2))
+    _check(listing.error_code)
+    names = [group.group_id for group in listing.groups]
+    groups = channel.ask(DescribeGroupsRequest(version=2, groups=names)).groups
+    return [
+        group.group_id
+        for group in groups
+        if any(prefix.encode() in bytes(member.member_metadata) for member in group.members)
+    ]
 
 
 def delete_group(channel: Channel, topic: str) -> None:

@@ -18,6 +18,7 @@ from straybit.targets.stores.driver import (
     batches_of,
     before_sending,
 )
+from straybit.targets.stores.listeners import Listener
 from straybit.targets.stores.settings import DEFAULT, Count, StoreSettings
 
 _Document = dict[str, Any]
@@ -38,6 +39,11 @@ _REFUSALS: dict[int, type[RefusedError]] = {
 _UNCOMPRESSED = {"wiredTiger": {"configString": "block_compressor=none"}}
 """Bit rot must find the values in the files."""
 _WORKING_STATES = {"PRIMARY", "SECONDARY", "ARBITER"}
+_WIDE_CURSORS: list[_Document] = [
+    {"$currentOp": {"allUsers": True, "idleCursors": True}},
+    {"$match": {"cursor.originatingCommand.aggregate": 1}},
+]
+"""Finds the open cursors on a whole database, which change streams are among."""
 
 
 class MongodbSettings(StoreSettings, frozen=True, kw_only=True):
@@ -66,6 +72,7 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
     """Each client talks to one member, and so needs none of the names that the members announce."""
 
     settings_type = MongodbSettings
+    server_errors = (errors.OperationFailure, errors.NotPrimaryError)
     _has_collection = False
 
     def _open(self) -> _Client:
@@ -214,6 +221,19 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
         if not member["ismaster"]:
             host = member.get("primary", "").rpartition(":")[0]
             raise FollowerError("it is not the primary", host=host)
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver. A change stream on `admin` watches every database."""
+        with self._request() as client:
+            cursors = list(client.admin.aggregate(_WIDE_CURSORS))
+        commands = [cursor["cursor"]["originatingCommand"] for cursor in cursors]
+        databases = {one["$db"] for one in commands if "$changeStream" in one["pipeline"][0]}
+        if "admin" in databases:
+            effect = "a change stream on all databases would get straybit's documents"
+            yield Listener("admin", effect, "Let it watch only your own databases")
+        if (own := self.settings.database) in databases:
+            effect = f"a change stream on the database {own} would get straybit's documents"
+            yield Listener(own, effect, "Set `database` to another one")
 
     def require_candidacy(self) -> None:
         """See Driver."""

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, ClassVar, Literal
 
 import pymysql
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.targets.stores.driver import FollowerError, LoginError, before_sending
 from straybit.targets.stores.settings import DEFAULT, Count, StoreSettings
 from straybit.targets.stores.sql import NoTableError, SqlDriver, SqlResult
@@ -24,13 +25,18 @@ class _SyntaxError(RefusedError):
 
 _REFUSALS: dict[int, type[RefusedError]] = {
     **dict.fromkeys([1044, 1045, 1130, 1142, 1227, 1698], LoginError),
-    **dict.fromkeys([1049, 1146], NoTableError),
+    **dict.fromkeys([1046, 1049, 1146], NoTableError),
     **dict.fromkeys([1290, 1836], FollowerError),
     1047: RefusedError,  # Galera is not ready
     1062: UnmetError,  # a duplicate key
     1064: _SyntaxError,
 }
 """By the error's number. A deadlock is left out, since Galera may report one for a commit."""
+_CLIENT_ERRORS = range(2000, 3000)
+"""The numbers of the library's own errors, such as a lost connection."""
+_OWN_CONNECTIONS = """
+SELECT count(*) FROM information_schema.processlist WHERE user = substring_index(user(), '@', 1)
+"""
 
 
 class MysqlSettings(StoreSettings, frozen=True, kw_only=True):
@@ -48,11 +54,17 @@ class MysqlSettings(StoreSettings, frozen=True, kw_only=True):
 
 
 class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
-    """A replica would take the writes of root, and never pass them on, so it is sent none."""
+    """A replica would take the writes of root, and never pass them on, so it is sent none.
+
+    Filters of replication judge a row by its table, but a statement by the session's database.
+    If a replica got the rows without the CREATE TABLE, it would stop. So a session that changes
+    anything uses the table's database, and names no other.
+    """
 
     settings_type = MysqlSettings
     on_conflict = "ON DUPLICATE KEY UPDATE value = VALUES(value)"
     _leads_until = 0.0
+    _uses_database = False
 
     def _open(self) -> pymysql.Connection[Any]:
         settings = self.settings
@@ -71,12 +83,16 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
         if settings.wsrep_sync_wait != DEFAULT:
             connection.query(f"SET wsrep_sync_wait = {settings.wsrep_sync_wait}")
         self._leads_until = 0.0
+        self._uses_database = False
         return connection
 
     def _as_refusal(self, error: Exception) -> RefusedError | None:
-        number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
-        refusal = _REFUSALS.get(number)
+        refusal = _REFUSALS.get(_number_of(error))
         return refusal(self._explain(error)) if refusal else None
+
+    def _is_answer(self, error: Exception) -> bool:
+        number = _number_of(error)
+        return bool(number) and number not in _CLIENT_ERRORS
 
     def _explain(self, error: Exception) -> str:
         has_message = isinstance(error, pymysql.MySQLError) and error.args
@@ -92,8 +108,20 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
 
     @property
     def _table(self) -> str:
-        database = (self.settings.database or self.run.name).replace("`", "``")
-        return f"`{database}`.{self.run.name}"
+        return self.run.name
+
+    @property
+    def _table_to_read(self) -> str:
+        return f"{self._database}.{self._table}"
+
+    @property
+    def _database(self) -> str:
+        name = (self.settings.database or self.run.name).replace("`", "``")
+        return f"`{name}`"
+
+    def _use_database(self) -> None:
+        self.ask(f"USE {self._database}")
+        self._uses_database = True
 
     def _bytes(self, value: bytes) -> str:
         return f"x'{value.hex()}'"
@@ -104,17 +132,23 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
             if time.monotonic() >= self._leads_until:
                 self.require_leader()
                 self._leads_until = time.monotonic() + ROLE_LIFETIME_S
+            if not self._uses_database:
+                with suppress(NoTableError):  # the change then creates it
+                    self._use_database()
         return super()._change(sql)
 
     def _create_table(self) -> None:
         if not self.settings.database:
             self.ask(f"CREATE DATABASE IF NOT EXISTS {self.run.name}")
+        self._use_database()
         columns = "name varchar(64) CHARACTER SET latin1 PRIMARY KEY, value mediumblob"
         self.ask(f"CREATE TABLE IF NOT EXISTS {self._table} ({columns})")
 
     def remove_data(self) -> None:
         """See Driver."""
-        self.ask(f"DROP TABLE IF EXISTS {self._table}")
+        with suppress(NoTableError):
+            self._use_database()
+            self.ask(f"DROP TABLE IF EXISTS {self._table}")
         if not self.settings.database:
             self.ask(f"DROP DATABASE IF EXISTS {self.run.name}")
 
@@ -124,6 +158,15 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
         """See Connection."""
         if self._sources() or self.ask("SELECT @@read_only").rows[0][0] not in (0, "OFF"):
             raise FollowerError("it is a replica")
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver."""
+        ((most, most_per_user),) = self.ask("SELECT @@max_connections, @@max_user_connections").rows
+        ((_, connected),) = self.ask("SHOW GLOBAL STATUS LIKE 'Threads_connected'").rows
+        yield Limit("max_connections", most, int(connected), Unit.CONNECTIONS)
+        if most_per_user > 0:
+            ((own,),) = self.ask(_OWN_CONNECTIONS).rows
+            yield Limit("max_user_connections", most_per_user, own, Unit.CONNECTIONS)
 
     def require_health(self) -> None:
         """See Driver."""
@@ -145,11 +188,14 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
 
     def _sources(self) -> list[dict[str, Any]]:
         """The older statement is gone in MySQL 8.4, and the newer one came with 8.0.22."""
-        if len(self.run.nodes) == 1 and self.settings.database:
-            return []  # the owner of one database may not ask
-        with suppress(_SyntaxError):
-            return self._records("SHOW REPLICA STATUS")
-        return self._records("SHOW SLAVE STATUS")
+        try:
+            with suppress(_SyntaxError):
+                return self._records("SHOW REPLICA STATUS")
+            return self._records("SHOW SLAVE STATUS")
+        except LoginError:
+            if len(self.run.nodes) == 1 and self.settings.database:
+                return []  # the owner of one database may not ask
+            raise
 
     def _has_replica(self) -> bool:
         processes = self._records("SHOW PROCESSLIST")
@@ -159,6 +205,11 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
         with self._request() as connection, connection.cursor(pymysql.cursors.DictCursor) as cursor:
             cursor.execute(sql)
             return list(cursor.fetchall())
+
+
+def _number_of(error: Exception) -> int:
+    number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
+    return number if isinstance(number, int) else 0
 
 
 DRIVER = MysqlDriver

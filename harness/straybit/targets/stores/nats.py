@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+import threading
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, ClassVar, Literal, Self, TypeVar
+from weakref import WeakKeyDictionary
 
 import msgspec
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.errors import Error
 from nats.js import JetStreamContext, api
-from nats.js.errors import NoStreamResponseError, NotFoundError
+from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
 from straybit.chaos.workload.stores.broker import LOG_KINDS, POLL_S, LogPage, Message, Position
 from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.stores.limits import Limit
+from straybit.targets.stores import nats_room
 from straybit.targets.stores.broker import MAX_COPIES, BrokerDriver
 from straybit.targets.stores.driver import FollowerError, LoginError, UnsupportedServerError
+from straybit.targets.stores.listeners import Listener
 from straybit.targets.stores.nats_copy import read_copy
 from straybit.targets.stores.nats_pull import Puller, message_in
+from straybit.targets.stores.node import StoreRun
 from straybit.targets.stores.settings import Count, StoreSettings
 
 T = TypeVar("T")
@@ -30,6 +36,12 @@ REDELIVERY_S = 5.0
 MAX_SILENCE_NS = 3e9
 """A replica answers its leader's heartbeat every second."""
 CLOSE_TIMEOUT_S = 0.5
+AMPLE_ROOM = 10
+"""A server with room for this many times `max_megabytes` counts as having no limit."""
+
+_capacities: WeakKeyDictionary[StoreRun[Any], int | None] = WeakKeyDictionary()
+"""What the servers let the account store. Finding that out takes a stream, so it is done once."""
+_capacities_lock = threading.Lock()
 
 
 class NatsSettings(StoreSettings, frozen=True, kw_only=True):
@@ -57,6 +69,7 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
 
     settings_type = NatsSettings
     kinds = LOG_KINDS
+    server_errors = (APIError,)
     max_idle_s = 30.0  # it answers no ping meanwhile
 
     def _open(self) -> JetStreamContext:
@@ -132,15 +145,23 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
 
     def create_topic(self, topic: str) -> None:
         """See BrokerConnection."""
-        stream = api.StreamConfig(
+        stream = self._stream_of(topic)
+        consumer = api.ConsumerConfig(durable_name=GROUP, ack_wait=REDELIVERY_S)
+        self._ask(lambda jetstream: jetstream.add_stream(stream))
+        self._ask(lambda jetstream: jetstream.add_consumer(topic, consumer))
+
+    def _stream_of(self, topic: str) -> api.StreamConfig:
+        return api.StreamConfig(
             name=topic,
             subjects=[topic],
             storage=api.StorageType(self.settings.storage),
             num_replicas=self.settings.replicas,
         )
-        consumer = api.ConsumerConfig(durable_name=GROUP, ack_wait=REDELIVERY_S)
-        self._ask(lambda jetstream: jetstream.add_stream(stream))
-        self._ask(lambda jetstream: jetstream.add_consumer(topic, consumer))
+
+    def remove_data(self) -> None:
+        """See Driver."""
+        super().remove_data()
+        self.remove_topic(self._spare_topic)
 
     def remove_topic(self, topic: str) -> None:
         """See BrokerConnection."""
@@ -199,6 +220,52 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
         if name not in (group.leader, *(peer.name for peer in group.replicas or ())):
             return None
         return self._ask(lambda _: read_copy(self._nats, topic, name, start.get(0, 1)))
+
+    # -- before writing ----------------------------------------------------------------------------
+
+    @property
+    def _spare_topic(self) -> str:
+        """A name like those of the tests' topics, to which nothing is sent."""
+        return f"{self.run.name}_room"
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver."""
+        subject = f"{self.run.name}_0"
+        yield from self._ask(lambda jetstream: nats_room.find_streams(jetstream, subject))
+        yield from self._ask(
+            lambda _: nats_room.find_subscribers(
+                self._nats, subject, server_id=self._server["server_id"], timeout_s=self.timeout_s
+            )
+        )
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver. The servers have reserved the room of an account that has a limit."""
+        storage, replicas = self.settings.storage, self.settings.replicas or 1
+        usage = self._ask(
+            lambda _: nats_room.read_usage(self._nats, replicas=replicas, timeout_s=self.timeout_s)
+        )
+        if limits := list(nats_room.account_limits(usage, storage)):
+            yield from limits
+            return
+        used = usage["memory" if storage == "memory" else "storage"]
+        with _capacities_lock:
+            if self.run not in _capacities:
+                _capacities[self.run] = self._measure_capacity(used)
+        if (capacity := _capacities[self.run]) is not None:
+            yield Limit(f"max_{storage}_store", capacity, used)
+
+    def _measure_capacity(self, used: int) -> int | None:
+        """Before it reserves room, a cluster subtracts what is used. A single server does not."""
+        most = used + round(AMPLE_ROOM * self.settings.max_megabytes * 1e6)
+        stream = self._stream_of(self._spare_topic)
+        size = self._ask(lambda jetstream: nats_room.find_reservable(jetstream, stream, most))
+        if size == most:
+            return None
+        return size + used if self._server.get("cluster") else size
+
+    def keeps_data_in_memory(self) -> bool:
+        """See Driver."""
+        return self.settings.storage == "memory"
 
     # -- the node ----------------------------------------------------------------------------------
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import ClassVar, Literal
 
@@ -10,9 +10,11 @@ import pg8000.native
 from pg8000.exceptions import DatabaseError
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.chaos.workload.stores.replication import EndlessLogError
 from straybit.targets.stores import patroni
 from straybit.targets.stores.driver import FollowerError, LoginError
+from straybit.targets.stores.listeners import Listener
 from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.targets.stores.sql import NoTableError, SqlDriver, SqlResult
@@ -47,6 +49,42 @@ _FILES_UP_TO = """
 SELECT name FROM pg_ls_waldir()
 WHERE length(name) = 24 AND substr(name, 9) <= substr(pg_walfile_name('{lsn}'), 9) COLLATE "C"
 """
+_PUBLICATIONS_OF_ALL = "SELECT pubname FROM pg_publication WHERE puballtables"
+_PUBLICATIONS_OF_SCHEMA = """
+SELECT pubname FROM pg_publication p JOIN pg_publication_namespace ON pnpubid = p.oid
+JOIN pg_namespace n ON n.oid = pnnspid WHERE nspname = current_schema()
+"""
+# Only pgoutput is limited to publications. The other plugins decode every table by default.
+_DECODING_SLOTS = """
+SELECT slot_name FROM pg_replication_slots WHERE database = current_database()
+    AND plugin <> 'pgoutput'
+"""
+# An event trigger may add each new table to a publication. The error undoes both.
+_CREATE_UNPUBLISHED = """
+DO $$ BEGIN
+    CREATE TABLE IF NOT EXISTS {table} ({columns});
+    IF EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = '{table}'::regclass) THEN
+        RAISE 'an event trigger adds each new table to a publication; set another `database`'
+            USING ERRCODE = '42P17';
+    END IF;
+END $$
+"""
+_CONNECTIONS = """
+SELECT 'max_connections', current_setting('max_connections')::int
+    - current_setting('superuser_reserved_connections')::int,
+    (SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL)
+UNION ALL SELECT 'the CONNECTION LIMIT of the user', rolconnlimit,
+    (SELECT count(*) FROM pg_stat_activity WHERE usename = rolname)
+FROM pg_roles WHERE rolname = session_user AND rolconnlimit >= 0 AND NOT rolsuper
+UNION ALL SELECT 'the CONNECTION LIMIT of the database', datconnlimit,
+    (SELECT count(*) FROM pg_stat_activity a WHERE a.datid = d.oid)
+FROM pg_database d WHERE datname = current_database() AND datconnlimit >= 0
+"""
+# A slot that falls too far behind is lost for good. Those of working standbys are under test.
+_SLOTS_WITH_LIMIT = """
+SELECT slot_name, safe_wal_size FROM pg_replication_slots
+WHERE safe_wal_size IS NOT NULL AND (slot_type = 'logical' OR NOT active)
+"""
 FILLER_ROWS = 1000
 FILLER_ROW_BYTES = 1000
 """A much longer value would be compressed."""
@@ -74,6 +112,7 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
     """A standby answers reads, and refuses writes."""
 
     settings_type = PostgresSettings
+    server_errors = (DatabaseError,)
     on_conflict = "ON CONFLICT (name) DO UPDATE SET value = excluded.value"
 
     def _open(self) -> pg8000.native.Connection:
@@ -115,7 +154,7 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
     def _create_table(self) -> None:
         columns = 'name text COLLATE "C" PRIMARY KEY, value bytea'
         with suppress(UnmetError):  # another client is creating it, too
-            self.ask(f"CREATE TABLE IF NOT EXISTS {self._table} ({columns})")
+            self.ask(_CREATE_UNPUBLISHED.format(table=self._table, columns=columns))
 
     def require_login(self) -> None:
         """See Driver."""
@@ -142,6 +181,34 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
     def remove_data(self) -> None:
         """See Driver."""
         self.ask(f"DROP TABLE IF EXISTS {self._table}, {self._table}_filler")
+
+    # -- before writing ----------------------------------------------------------------------------
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver. Publications and logical slots belong to one database."""
+        publications = [*self.ask(_PUBLICATIONS_OF_ALL).rows]
+        if self._version() >= 15:
+            publications += self.ask(_PUBLICATIONS_OF_SCHEMA).rows
+        remedy = f"Set `database` to one other than {self.settings.database}"
+        for (name,) in publications:
+            effect = (
+                f"the publication {name} covers every new table, "
+                "and a subscriber that lacks straybit's table would stop for good"
+            )
+            yield Listener(name, effect, remedy)
+        for (name,) in self.ask(_DECODING_SLOTS).rows:
+            effect = f"the logical slot {name} would pass straybit's rows to its consumer"
+            yield Listener(name, effect, remedy)
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver."""
+        for name, size, used in self.ask(_CONNECTIONS).rows:
+            yield Limit(name, size, used, Unit.CONNECTIONS)
+        for slot, free in self.ask(_SLOTS_WITH_LIMIT).rows if self._version() >= 13 else ():
+            yield Limit.with_free(f"max_slot_wal_keep_size for the slot {slot}", free)
+
+    def _version(self) -> int:
+        return int(self.ask("SHOW server_version_num").rows[0][0]) // 10_000
 
     # -- the log -----------------------------------------------------------------------------------
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from typing import Annotated, ClassVar, Literal, Self
 
@@ -11,11 +11,13 @@ from pika import spec
 
 from straybit.chaos.workload.stores.broker import POLL_S, QUEUE_KINDS, Message
 from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.stores.limits import Limit
 from straybit.targets.stores.broker import MAX_COPIES, BrokerDriver
 from straybit.targets.stores.driver import FollowerError, LoginError
 from straybit.targets.stores.rabbitmq_channel import Channel, ClosedError
 from straybit.targets.stores.rabbitmq_status import (
     QueueStatus,
+    node_limits,
     node_status,
     queue_status,
     save_queue_names,
@@ -109,7 +111,12 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
 
     def create_topic(self, topic: str) -> None:
         """See BrokerConnection."""
-        arguments: dict[str, object] = {"x-queue-type": self.settings.queue_type}
+        arguments: dict[str, object] = {
+            "x-queue-type": self.settings.queue_type,
+            # These override a policy, which would send dropped messages to the user's queues.
+            "x-dead-letter-exchange": "",
+            "x-dead-letter-routing-key": f"{topic}_nowhere",
+        }
         if self.settings.queue_type == "quorum":
             arguments["x-quorum-initial-group-size"] = self.settings.replicas or MAX_COPIES
             arguments["x-delivery-limit"] = DELIVERY_LIMIT
@@ -180,6 +187,15 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
             raise OSError("it blocks publishers, because it is short of memory or disk space")
         if status.stalled_replicas:
             raise OSError("its replica of the queue is down, or has no leader")
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver."""
+        self.require_login()
+        return node_limits(self.node, f"{self.run.name}_1", vhost=self.settings.vhost)
+
+    def keeps_data_in_memory(self) -> bool:
+        """See Driver."""
+        return True
 
     def require_leader_of(self, topic: str) -> None:
         """See BrokerDriver. The leader of a classic queue is the node that keeps it."""

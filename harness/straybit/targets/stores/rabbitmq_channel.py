@@ -18,7 +18,7 @@ from pika import frame, spec
 from pika.amqp_object import Method
 
 from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.targets.stores.driver import UnsupportedServerError
+from straybit.targets.stores.driver import ServerError, UnsupportedServerError
 
 M = TypeVar("M", bound=Method)
 
@@ -35,7 +35,7 @@ _CLIENT = {
 }
 
 
-class ClosedError(OSError):
+class ClosedError(ServerError):
     """The server has closed the channel or the connection with this reply `code`."""
 
     def __init__(self, code: int | None, text: str) -> None:

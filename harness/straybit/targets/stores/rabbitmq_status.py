@@ -1,4 +1,4 @@
-"""What AMQP cannot ask a node of RabbitMQ: its peers, a queue's leader, and all that a queue holds.
+"""What AMQP cannot ask a node of RabbitMQ: its peers and limits, and a queue's leader and length.
 
 Theory of operation.
 The management plugin is optional, and its counts, like those of `list_queues`, are seconds old.
@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.targets.stores.node import StoreNode
 
 COMMAND_TIMEOUT_S = 10.0
@@ -72,6 +74,20 @@ case rabbit_amqqueue:lookup(Name) of
     end
 end
 """
+# A number that is not known is 0. Of several policies, the strictest counts, whichever applies.
+_LIMITS = """
+{resource, Vhost, queue, Queue} = Name,
+Number = fun (Value) when is_integer(Value) -> Value; (_) -> 0 end,
+Rules = [Rule ||
+  Policy <- rabbit_policy:list(Vhost) ++ rabbit_policy:list_op(Vhost),
+  proplists:get_value('apply-to', Policy) /= <<"exchanges">>,
+  re:run(Queue, proplists:get_value(pattern, Policy)) /= nomatch,
+  Rule <- rabbit_data_coercion:to_proplist(proplists:get_value(definition, Policy))],
+Least = fun (Key) -> Number(lists:min([none | proplists:get_all_values(Key, Rules)])) end,
+{answer, Number(vm_memory_monitor:get_memory_limit()), vm_memory_monitor:get_process_memory(),
+  Number(rabbit_disk_monitor:get_disk_free_limit()), Number(rabbit_disk_monitor:get_disk_free()),
+  Least(<<"max-length">>), Least(<<"max-length-bytes">>)}
+"""
 _SAVE_NAMES = """
 #{names := #{directory_rev := Table}} = ra_system:fetch(quorum_queues),
 rpc:multicall(dets, sync, [Table], Timeout),
@@ -101,6 +117,20 @@ class QueueStatus(NamedTuple):
 def node_status(node: StoreNode[Any], queue: str, *, vhost: str) -> NodeStatus:
     """Ask a node about itself. The queue need not exist. Raises OSError."""
     return NodeStatus(*map(int, _evaluate(node, _variables(queue, vhost) + _NODE)))
+
+
+def node_limits(node: StoreNode[Any], queue: str, *, vhost: str) -> Iterator[Limit]:
+    """Yield the alarms that would block all publishers, and a queue's limits. Raises OSError."""
+    numbers = map(int, _evaluate(node, _variables(queue, vhost) + _LIMITS))
+    max_memory, memory, min_free_disk, free_disk, max_length, max_bytes = numbers
+    if max_memory:
+        yield Limit("vm_memory_high_watermark", max_memory, memory)
+    if free_disk:
+        yield Limit.with_free("disk_free_limit", free_disk - min_free_disk)
+    if max_length:
+        yield Limit("a policy's max-length", max_length, 0, Unit.MESSAGES)
+    if max_bytes:
+        yield Limit("a policy's max-length-bytes", max_bytes, 0)
 
 
 def queue_status(node: StoreNode[Any], queue: str, *, vhost: str) -> QueueStatus | None:

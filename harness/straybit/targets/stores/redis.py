@@ -18,6 +18,7 @@ from redis.crc import key_slot
 from redis.exceptions import MovedError, NoPermissionError
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.targets.stores.driver import (
     BATCH,
     Driver,
@@ -26,6 +27,7 @@ from straybit.targets.stores.driver import (
     batches_of,
     before_sending,
 )
+from straybit.targets.stores.listeners import Listener
 from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.settings import Count, StoreSettings
 
@@ -34,6 +36,11 @@ MAX_LAG_S = 2
 WAIT_SHARE = 0.9
 """The part of its time limit for which a write waits for replicas."""
 FILLER = b"x" * 65_536
+CLIENT_BYTES = 48_000
+"""The buffers of a connection, which count towards `maxmemory`."""
+
+_EVENTS = {"del": "g", "hset": "h", "set": "$", "new": "n"}
+"""The keyspace events of straybit's writes, each with its letter in `notify-keyspace-events`."""
 
 _REPLACE = "return redis.call('GET', KEYS[1]) == ARGV[2] and redis.call('SET', KEYS[1], ARGV[1])"
 
@@ -201,6 +208,36 @@ class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
 
     def _name_of(self, key: str) -> str:
         return f"{self.run.name}:{key}"
+
+    # -- before writing ----------------------------------------------------------------------------
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver. Redis lists the channels that have subscribers, but not the patterns."""
+        _, letters = self.ask("CONFIG", "GET", "notify-keyspace-events")
+        flags = letters.decode().replace("A", "g$h")
+        events = [event for event, letter in _EVENTS.items() if letter in flags]
+        if not events or {"K", "E"}.isdisjoint(flags):
+            return
+        channels = [f"__keyevent@0__:{event}" for event in events if "E" in flags]
+        counts = self.ask("PUBSUB", "NUMSUB", *channels)[1::2]
+        if any(counts) or self.ask("PUBSUB", "NUMPAT"):
+            effect = "a subscriber may get a keyspace notification for each key of straybit"
+            remedy = "Turn `notify-keyspace-events` off for the tests"
+            yield Listener("notify-keyspace-events", effect, remedy)
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver. A replica ignores `maxmemory` only until it is promoted."""
+        info = self._text("INFO")
+        numbers = {name: int(value) for name, value in re.findall(r"(?m)^(\w+):(\d+)\r", info)}
+        if size := numbers.get("maxmemory"):
+            used = numbers["used_memory"] - numbers.get("mem_not_counted_for_evict", 0)
+            yield Limit("maxmemory", size, used, bytes_per_connection=CLIENT_BYTES)
+        if size := numbers.get("maxclients"):
+            yield Limit("maxclients", size, numbers["connected_clients"], Unit.CONNECTIONS)
+
+    def keeps_data_in_memory(self) -> bool:
+        """See Driver."""
+        return True
 
     # -- the log -----------------------------------------------------------------------------------
 

@@ -27,6 +27,7 @@ class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     With `tls`, it verifies no certificate. `certificate` and `key` are the paths of its own
     PEM files in the container.
     `rate` fixes the writes a second, and `max_megabytes` limits their data in one run.
+    `may_reach` names the publications, subscribers and the like that may get its writes.
     With `skip`, it is left untested.
     """
 
@@ -39,6 +40,7 @@ class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     key: str = ""
     rate: Count | None = None
     max_megabytes: Annotated[float, msgspec.Meta(gt=0)] = MAX_MEGABYTES
+    may_reach: tuple[str, ...] = ()
     skip: bool = False
 
     default_port: ClassVar[int]

@@ -35,7 +35,11 @@ class SqlDriver(Driver[S, C]):
     @property
     @abstractmethod
     def _table(self) -> str:
-        """The table's name, as a statement needs it."""
+        """The table's name, as a change needs it."""
+
+    @property
+    def _table_to_read(self) -> str:
+        return self._table
 
     @abstractmethod
     def ask(self, sql: str) -> SqlResult:
@@ -92,7 +96,8 @@ class SqlDriver(Driver[S, C]):
         with suppress(NoTableError):
             for batch in batches_of(keys):
                 names = ", ".join(map(_text, batch))
-                rows, _ = self.ask(f"SELECT name, value FROM {self._table} WHERE name IN ({names})")
+                table = self._table_to_read
+                rows, _ = self.ask(f"SELECT name, value FROM {table} WHERE name IN ({names})")
                 values.update((name, value) for name, value in rows)
         return values
 

@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from straybit import RefusedError
-from straybit.targets.stores.driver import FollowerError, LoginError
+from straybit.targets.stores.driver import FollowerError, LoginError, ServerError
 from straybit.targets.stores.elasticsearch import ElasticsearchDriver
 from straybit.targets.stores.elasticsearch_settings import ElasticsearchSettings
 from straybit.targets.stores.node import StoreNode, StoreRun
@@ -86,9 +86,9 @@ def driver(server):
     [
         (401, "security_exception", LoginError),
         (403, "security_exception", LoginError),
-        (403, "cluster_block_exception", OSError),
-        (409, "version_conflict_engine_exception", OSError),
-        (503, "unavailable_shards_exception", OSError),
+        (403, "cluster_block_exception", ServerError),
+        (409, "version_conflict_engine_exception", ServerError),
+        (503, "unavailable_shards_exception", ServerError),
     ],
 )
 def test_only_a_denied_write_is_refused(server, driver, status, kind, expected):

@@ -148,8 +148,11 @@ class Topic(UniqueValues):
         return [sys.intern(make_key(run, number)) for number in range(first, first + count)]
 
     def _send(self, recorder: Recorder, connection: BrokerConnection, keys: Sequence[str]) -> None:
+        values = list(map(message_of, keys))
+        self.store.room.take(len(values), sum(map(len, values)))
+
         def send() -> tuple[list[LoggedMessage], bool]:
-            positions = connection.send(self.name, list(map(message_of, keys)))
+            positions = connection.send(self.name, values)
             messages = [at_position(*pair) for pair in zip(keys, positions, strict=True)]
             self.ledger.note_acknowledged(keys)
             return messages, False

@@ -11,7 +11,7 @@ from straybit.chaos.workload.messages.topic import Topic
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.protocol import MAX_WRITES, Conditions
 from straybit.chaos.workload.stores.broker import BrokerConnection
-from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE
+from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE, fit_rate
 
 SEND_INTERVAL_S = 0.1
 MAX_BATCH_S = 0.3
@@ -46,12 +46,14 @@ class Producers:
         self._conditions = conditions
         self._is_within_limits = is_within_limits
         self._interval_s = SEND_INTERVAL_S * conditions.slow_motion
-        self._rate = self._choose_rate()
+        self._rate, topic.layout.why_light = fit_rate(
+            self._wanted_rate(), topic.store.room, storm_s=conditions.storm_s
+        )
         self._sent_at: dict[str, float] = {}
         self._rests_from = math.inf
         self._is_held = False
 
-    def _choose_rate(self) -> float:
+    def _wanted_rate(self) -> float:
         load, conditions = self._topic.store.load, self._conditions
         if load is None:
             return 0.0
@@ -93,12 +95,14 @@ class Producers:
 
     def _batch_size(self, node: str, now: float) -> int:
         topic, conditions = self._topic, self._conditions
-        if (load := topic.store.load) is not None and load.is_used_up:
-            topic.layout.why_light = load.describe_limit()
+        load = topic.store.load
+        why_ended = load.why_ended(topic.store.room) if load and self._rate else ""
+        if why_ended:
+            topic.layout.why_light = why_ended
         if conditions.has_fault() and conditions.storm_s is None:
             self._rests_from = now + AFTER_FAULT_S * conditions.slow_motion
         accepting = set(topic.accepting)
-        is_light = self.is_light or topic.layout.why_light or now >= self._rests_from
+        is_light = self.is_light or why_ended or now >= self._rests_from
         if is_light or node not in accepting:
             return 1
         waited_s = min(now - self._sent_at.get(node, now), max(MAX_BATCH_S, self._interval_s))

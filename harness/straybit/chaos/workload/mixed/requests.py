@@ -13,6 +13,7 @@ from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each, read_each
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.room import Room
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 
 SMALL_BYTES = 100
@@ -27,12 +28,14 @@ class KeyRequests:
     connection: Connection
     recorder: Recorder
     has_objects: bool
+    room: Room
 
     def write(
         self, kind: Kind, key: HotKey, *, size: int = SMALL_BYTES, expected: str | None = None
     ) -> str | None:
         """Change a key, and return its new value. Only If-Match has an `expected` one."""
         connection, call = self.connection, self.recorder.call
+        self.room.take(1, size if self.has_objects else SMALL_BYTES)
         if kind is Kind.DELETE:
             call(Delete(key.name), partial(connection.delete, key.name))
             return None
@@ -88,7 +91,7 @@ class LoggedKeys:
             self.log, self.clock.now, Origin.MIXED, node=node, store=self._name, stage=stage
         )
         with self.store.connection(node, timeout_s) as connection:
-            yield KeyRequests(connection, recorder, self.store.stores_objects)
+            yield KeyRequests(connection, recorder, self.store.stores_objects, self.store.room)
 
     def read_back(
         self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]

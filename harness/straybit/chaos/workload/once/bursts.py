@@ -22,7 +22,7 @@ from functools import partial
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.protocol import Conditions
-from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE, Load
+from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE, Load, fit_rate
 
 CLIENTS_PER_NODE = 8
 INTERVAL_S = 0.2
@@ -44,7 +44,10 @@ class Bursts:
         self._load = load
         self._conditions = conditions
         divisor = conditions.store_count * conditions.slow_motion
-        self._per_burst = INTERVAL_S * (MAX_RATE / divisor if load.rate is None else load.rate)
+        wanted = MAX_RATE / divisor if load.rate is None else load.rate
+        rate, keys.layout.why_light = fit_rate(wanted, keys.store.room, storm_s=conditions.storm_s)
+        self._per_burst = INTERVAL_S * rate
+        self._may_rush = conditions.storm_s is not None and load.rate is None and rate == wanted
         self._timeout_s = None
         if conditions.storm_s is not None:
             self._timeout_s = STORM_TIMEOUT_S * conditions.slow_motion
@@ -64,13 +67,12 @@ class Bursts:
 
     @contextmanager
     def rushing(self) -> Iterator[None]:
-        """Write as fast as possible during the block, if this is a storm without a fixed rate."""
-        load = self._load
+        """Write as fast as possible during the block, in a storm whose rate nothing limits."""
         if self._is_long_after_fault():  # the next one of a plan must meet the load, too
             self._rests_from = math.inf
             self._keys.clock.pause(RUSH_S)
-        if self._conditions.storm_s is not None and load.rate is None:
-            self._rushes_until_bytes = load.written_bytes + MAX_RUSH_BYTES
+        if self._may_rush:
+            self._rushes_until_bytes = self._load.written_bytes + MAX_RUSH_BYTES
             self._keys.clock.pause(RUSH_S)
         try:
             yield
@@ -107,9 +109,10 @@ class Bursts:
 
     def _may_write(self, node: str) -> bool:
         keys, conditions = self._keys, self._conditions
-        if self._load.is_used_up:
-            keys.layout.why_light = self._load.describe_limit()
-        is_stopped = keys.layout.why_light or keys.layout.why_stopped
+        why_ended = self._load.why_ended(keys.store.room) if self._per_burst else ""
+        if why_ended:
+            keys.layout.why_light = why_ended
+        is_stopped = why_ended or keys.layout.why_stopped
         must_rest = conditions.must_wait() or conditions.is_resting() or self._is_long_after_fault()
         return node in keys.accepting and not (is_stopped or must_rest)
 

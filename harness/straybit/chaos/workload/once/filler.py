@@ -13,6 +13,7 @@ from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.stores.replication import ReplicationLog
+from straybit.chaos.workload.stores.room import Room
 
 FIRST_ROUND_WRITES = 20
 """Each later round doubles the total, so that a short log gets little."""
@@ -22,12 +23,15 @@ MAX_ROUND_S = 3.0
 class Filler:
     """The extra writes of one call of `outrun_log`, to one store or shard."""
 
-    def __init__(self, log: ReplicationLog, clock: WorkloadClock, *, max_bytes: float) -> None:
+    def __init__(
+        self, log: ReplicationLog, clock: WorkloadClock, *, room: Room, max_bytes: float
+    ) -> None:
         self.writes = 0
         self.size = 0
         self.trim_error = ""
         self._log = log
         self._clock = clock
+        self._room = room
         self._max_bytes = max_bytes
         self._lock = threading.Lock()
 
@@ -38,6 +42,7 @@ class Filler:
 
     def write(self, leader: str) -> None:
         """Write once. Raises OSError."""
+        self._room.take(1, self.size // max(1, self.writes))  # all writes have the same size
         size = self._log.write_filler(leader)
         with self._lock:
             self.writes += 1

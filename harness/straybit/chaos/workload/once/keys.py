@@ -113,6 +113,7 @@ class UniqueKeys(UniqueValues):
         value = self._whole_value_of(key)
         recorder = replace(self._recorder, node=node, stage=stage)
         try:
+            store.room.take(1, len(key) + len(value))
             with self._writing_connection(node) as connection:
                 send = connection.add if self.path.write is Kind.ADD else connection.put
                 store.quota.upload(partial(recorder.write, key, value, send), connection)
@@ -135,12 +136,13 @@ class UniqueKeys(UniqueValues):
                     values[key] = self._whole_value_of(key)
                     self.log.count_repeats_of(key)
                 self.load_count += count
+                self.store.room.take(count, _size_of(values))
                 recorder.write_many(values, connection.add_many)
         except Exception as error:
             self._note_failure(node, values, error)
         else:
             self._note_success(node, values, is_steady=False)
-        return sum(len(key) + len(value) for key, value in values.items())
+        return _size_of(values)
 
     def _note_success(self, node: str, keys: Collection[str], *, is_steady: bool) -> None:
         with self._lock:
@@ -317,3 +319,7 @@ class UniqueKeys(UniqueValues):
         """Expect these writes to be there, whether or not they are now."""
         keys = [self.log.add(write).key for write in writes]
         self.older = list(dict.fromkeys([*self.older, *keys]))
+
+
+def _size_of(values: Mapping[str, bytes]) -> int:
+    return sum(len(key) + len(value) for key, value in values.items())

@@ -37,7 +37,7 @@ class Outrun:
         self._keys = keys
         self._clock = keys.clock
         self._log = keys.store.log
-        self._filler = Filler(self._log, keys.clock, max_bytes=max_bytes)
+        self._filler = Filler(self._log, keys.clock, room=keys.store.room, max_bytes=max_bytes)
         self._marked: list[str] = []
         self._mark: int | None = None
         self._leader = ""

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from straybit.chaos.workload.stores.room import Room
+
 MAX_MEGABYTES = 100.0
 MAX_RATE = 1200.0
 """The most writes a second, for all stores together, unless a rate is fixed."""
 AFTER_FAULT_S = 20.0
 """The load of a trial ends this long after a fault. A broken cluster would use up its data."""
+MIN_SUPPLY_S = 120.0
+"""The load slows down so that a store's room lasts this long. Later tests need some of it, too."""
 
 
 @dataclass(eq=False)
@@ -22,11 +26,18 @@ class Load:
     max_megabytes: float = MAX_MEGABYTES
     written_bytes: int = 0
 
-    @property
-    def is_used_up(self) -> bool:
-        """Whether the run has written all the data that it may."""
-        return self.written_bytes >= self.max_megabytes * 1e6
+    def why_ended(self, room: Room) -> str:
+        """Return why it must write no more, or an empty string."""
+        if self.written_bytes >= self.max_megabytes * 1e6:
+            return f"the load had reached its limit of {self.max_megabytes:g} MB for a run"
+        spare = room.spare()
+        return "" if spare.writes else f"the load had ended, to stay well below {spare.limit}"
 
-    def describe_limit(self) -> str:
-        """Say why a load that is used up has ended."""
-        return f"the load had reached its limit of {self.max_megabytes:g} MB for a run"
+
+def fit_rate(wanted: float, room: Room, *, storm_s: float | None) -> tuple[float, str]:
+    """Return the writes a second that a store has room for. If that is fewer, also say so."""
+    spare = room.spare()
+    rate = spare.writes / max(MIN_SUPPLY_S, storm_s or 0.0)
+    if rate >= wanted:
+        return wanted, ""
+    return rate, f"the load had only {rate:,.0f} writes a second, to stay well below {spare.limit}"

@@ -49,7 +49,13 @@ class ConnectionPool:
         """Close the idle connections, and each other one when it is returned."""
         with self._lock:
             self.is_closed = True
+        self.close_idle()
+
+    def close_idle(self) -> None:
+        """Close the connections that nobody has borrowed."""
+        with self._lock:
             connections = [connection for idle in self._idle.values() for connection in idle]
-            self._idle.clear()
+            for idle in self._idle.values():
+                idle.clear()
         for connection in connections:
             connection.close()

@@ -14,6 +14,7 @@ from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.stores.pool import Connect, ConnectionPool
 from straybit.chaos.workload.stores.quota import Quota
 from straybit.chaos.workload.stores.replication import ReplicationLog
+from straybit.chaos.workload.stores.room import Room
 
 OPERATION_TIMEOUT_S = 10.0
 """Time limit for one write or read by a user's command or client."""
@@ -88,6 +89,8 @@ class Store:
     reads_own_logs: bool = False
     """Whether a read of a topic's log shows the node's own copy."""
     quota: Quota = field(default_factory=Quota)
+    room: Room = field(default_factory=Room)
+    """Every write takes its part of this before it is sent."""
     advice: Mapping[Kind, str] = field(default_factory=dict)
     """What the user must check if a path does not work, by its kind of read."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
@@ -133,6 +136,12 @@ class Store:
     ) -> AbstractContextManager[Connection]:
         """Return a context manager that lends a connection to a node."""
         return self._pool.lend(node, timeout_s or self.timeout_s)
+
+    def review_room(self) -> str:
+        """See `Room.review`. The idle connections of earlier trials must not crowd out this one."""
+        if self.room.is_crowded:
+            self._pool.close_idle()
+        return self.room.review()
 
     def explain(self, path: KeyPath, problem: str, *, advice: str = "") -> str:
         """Return the message for a path that does not work before any fault."""

@@ -18,12 +18,14 @@ import time
 from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from straybit.backends.containers.command_run import CommandRun
 from straybit.backends.containers.containers import Containers
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.exec_stream import ExecStream
+from straybit.chaos.workload.stores.limits import Limit
 
 READ_TIMEOUT_S = 1.0
 PROCESSES_PER_COMMAND = 6
@@ -135,6 +137,22 @@ class LimitWatch:
         finally:
             lock.release()
 
+    def memory_limits(self, name: str) -> list[Limit]:
+        """Return a container's `mem_limit`, if it has one. Raises OSError."""
+        if not (size := self._details[name].host_config.memory):
+            return []
+        try:
+            parts = self._statistics(name).get("memory_stats", {}).get("stats", {})
+        except EngineError as error:
+            raise OSError(str(error)) from None
+        # The kernel can drop cached files. The names are those of cgroups 2 and 1.
+        used = sum(parts.get(part, 0) for part in ("anon", "rss", "shmem"))
+        return [Limit("mem_limit", size, used)]
+
+    def note(self, name: str, line: str) -> None:
+        """Record that straybit has just met a limit of a container or a store."""
+        self._reached_at[name, line] = time.monotonic()
+
     def note_oom_kill(self, name: str, at: float) -> None:
         """Record that the kernel has killed some process of a container for lack of memory."""
         if limit := self._details[name].host_config.memory:
@@ -173,11 +191,14 @@ class LimitWatch:
         return self._counters[name]
 
     def _count_processes(self, name: str) -> int:
+        return int(self._statistics(name).get("pids_stats", {}).get("current", 0))
+
+    def _statistics(self, name: str) -> Mapping[str, Any]:
         id = self._containers.id_of(name)
-        stats = self._engine.ask(
+        statistics: Mapping[str, Any] = self._engine.ask(
             lambda api: api.stats(id, stream=False, one_shot=True), f"{name} has no statistics"
         )
-        return int(stats.get("pids_stats", {}).get("current", 0))
+        return statistics
 
     def _note_if_full(self, name: str, processes: int, at: float) -> None:
         if processes and 0 < self._pids_limit(name) < processes + PROCESSES_PER_COMMAND:

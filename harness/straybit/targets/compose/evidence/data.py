@@ -65,6 +65,8 @@ class ComposeData:
             else:
                 announce(f"S3 is not checked for lost objects: {NEEDS_RESET}")
         for driven in self._host.driven:
+            if objection := driven.why_unsafe():
+                raise TargetError(f"{objection}.")
             store = driven.new_store()
             survey_store(store, LIVE)
             self.admit(store)

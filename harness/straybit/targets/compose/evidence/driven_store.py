@@ -17,26 +17,33 @@ from straybit.backends.containers.files import read_file
 from straybit.chaos.errors import TargetError
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.limits import Limit
 from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.stores.pool import ConnectionPool
+from straybit.chaos.workload.stores.room import Room
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.quoting import gate
+from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.references import LoginSource, UnresolvedError, resolve
 from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.evidence.driven_log import DrivenLog
+from straybit.targets.compose.evidence.driven_room import StoreInspector
+from straybit.targets.compose.evidence.login_errors import explain_login
 from straybit.targets.compose.known.facts import known_stores
-from straybit.targets.compose.node_names import node_of
+from straybit.targets.compose.node_names import container_of, node_of
 from straybit.targets.stores.broker import BrokerDriver
 from straybit.targets.stores.catalog import driver_for, replicates_one_log, usual_kind
-from straybit.targets.stores.driver import Driver, FollowerError, LoginError, UnsupportedServerError
+from straybit.targets.stores.driver import Driver, FollowerError
 from straybit.targets.stores.log_driver import LogDriver
 from straybit.targets.stores.node import StoreNode, StoreRun
 from straybit.targets.stores.settings import SECRETS, StoreSettings
 
 PROBE_TIMEOUT_S = 3.0
 """The time limit of a question about a node."""
+INSPECTION_TIMEOUT_S = 15.0
+"""How long the nodes may take to tell, for the first time, whether writing is safe."""
 
 _Driver = Driver[Any, Any]
 
@@ -55,6 +62,10 @@ class DrivenStore:
         self._run: StoreRun[Any] = StoreRun()
         self._pool = ConnectionPool(self._connect)
         self._stores: list[Store] = []
+        self._inspector = StoreInspector(
+            name, self._errors_of, memory_limits=self._memory_limits, say=announce
+        )
+        self._room = Room(self._inspector.inspect, partial(services.limits.note, name))
 
         containers = []
         for service in settings.nodes:
@@ -133,6 +144,14 @@ class DrivenStore:
             raise ConnectionRefusedError(f"{node} has retired")
         return self._driver(self._nodes[node], timeout_s)
 
+    def _connect_workload(self, node: str, timeout_s: float) -> _Driver:
+        driver = self._connect(node, timeout_s)
+        driver.room = self._room
+        return driver
+
+    def _memory_limits(self, node: str) -> list[Limit]:
+        return self._services.limits.memory_limits(container_of(node))
+
     @contextmanager
     def _probing(self, node: str) -> Iterator[_Driver]:
         with self._pool.lend(node, PROBE_TIMEOUT_S) as connection:
@@ -160,21 +179,20 @@ class DrivenStore:
         return self._errors_of(lambda driver: driver.require_login())
 
     def explain_login(self, errors: Mapping[str, OSError]) -> str:
-        """Return what is wrong with the first node, and the settings that could be the cause."""
-        node, error = min(errors.items(), key=lambda pair: not isinstance(pair[1], LoginError))
-        reason = describe_error(error).rstrip(".")
-        if isinstance(error, LoginError):
-            names = " and ".join(f"`{name}`" for name in self.settings.login_names)
-            return f"{node} rejects the login: {reason}. Check {names} of stores.{self.name}"
-        if isinstance(error, UnsupportedServerError):
-            return f"{node} cannot be tested: {reason}"
-        if isinstance(error, FollowerError):
-            return f"{node} answers, but {reason}"
-        port = self.settings.port_of(service_of(node))
-        return (
-            f"{node} does not answer on port {port}: {reason}. Check `port` and `tls` of "
-            f"stores.{self.name}. If the server only listens on its loopback, add `host: localhost`"
-        )
+        """Return a message for the errors of `try_login`."""
+        return explain_login(self.name, self.settings, errors)
+
+    def why_unsafe(self) -> str:
+        """Return why nothing may be written, or an empty string. Call it before the first write."""
+        objection = ""
+
+        def is_decided() -> bool:
+            nonlocal objection
+            objection = self._room.review()
+            return self._inspector.has_seen_all
+
+        LIVE.wait_until(is_decided, INSPECTION_TIMEOUT_S, every_s=0.5)
+        return objection
 
     def has_leader(self) -> bool:
         """Return False if several nodes are all equal, as under Galera."""
@@ -205,12 +223,13 @@ class DrivenStore:
         store = Store(
             self.name,
             dict.fromkeys(self._nodes, kinds),
-            self._connect,
+            self._connect_workload,
             keeps_data_s=self._services.hints.keeps_data_s,
             takes_long_values=True,
             replicates_one_log=replicates_one_log(settings.kind),
             load=Load(settings.rate, settings.max_megabytes),
             advice=dict.fromkeys([Kind.SCAN, Kind.GET, Kind.RECEIVE], advice),
+            room=self._room,
             topics=self._run.topics,
             reads_own_logs=True,
         )
@@ -254,6 +273,8 @@ class DrivenStore:
 
     def remove_data(self) -> str:
         """Remove what this run has written. Return a sentence if some of it is left."""
+        if not self._stores:  # it has written nothing, and even a removal could reach others
+            return ""
         left = f"The data in {self.name} whose name begins with {self._run.name} is left"
         if self.is_kept:
             return f"{left}, because a test has failed."

@@ -309,7 +309,7 @@ def _setting_lines(store: TriedStore) -> Iterator[str]:
     for name, value in values.items():
         if choices := settings.durability.get(name):
             yield f"{name}: {_scalar(value)}  # {choices}"
-        elif isinstance(value, tuple):
+        elif isinstance(value, tuple) and value:
             yield f"{name}: {_sequence(value)}"
         elif isinstance(value, dict):
             pairs = (f"{_scalar(service)}: {port}" for service, port in value.items())

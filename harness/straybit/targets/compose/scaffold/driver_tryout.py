@@ -199,6 +199,8 @@ class DriverTryout:
 
     def _write_and_read(self, driven: DrivenStore) -> str:
         """Return what is wrong. Followers may refuse the writes."""
+        if objection := driven.why_unsafe():
+            return objection
         store = driven.new_store()
         if store.is_broker:
             return self._send_and_receive(store)

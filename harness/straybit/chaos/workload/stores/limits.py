@@ -1,0 +1,96 @@
+"""The limits of a store's nodes, and how much of each the workloads may use. No I/O.
+
+Theory of operation.
+A node is only asked between faults. Until the next answer, each write and each connection counts
+with an upper bound of its cost. That answer then corrects the sum: straybit's data cannot be
+larger than what the node has gained since the first one.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from enum import Enum
+
+WRITE_BYTES = 256
+GROWTH = 3
+"""A write is taken to cost `WRITE_BYTES`, and this many times its key and value.
+
+A store keeps it in its data and in a log or a buffer, and rounds both up.
+"""
+
+_UNKNOWN_SIZE = 2**62
+
+
+class Unit(Enum):
+    """What a limit counts."""
+
+    BYTES = "bytes"
+    MESSAGES = "messages"
+    CONNECTIONS = "connections"
+
+
+@dataclass(frozen=True)
+class Limit:
+    """A limit of one node. `name` is that of its setting, and `used` includes straybit's part."""
+
+    name: str
+    size: int
+    used: int
+    unit: Unit = Unit.BYTES
+    bytes_per_connection: int = 0
+
+    @classmethod
+    def with_free(cls, name: str, free: int) -> Limit:
+        """Return a limit of which the node only tells how many bytes are left."""
+        return cls(name, _UNKNOWN_SIZE, _UNKNOWN_SIZE - free)
+
+    @property
+    def share(self) -> float:
+        """The part of the free room that straybit may take. Connections can be counted exactly."""
+        return 0.9 if self.unit is Unit.CONNECTIONS else 0.5
+
+    def cost_of(self, *, writes: int = 0, size: int = 0, connections: int = 0) -> int:
+        """Return an upper bound for some connections, and some writes of `size` bytes in all."""
+        if self.unit is Unit.CONNECTIONS:
+            return connections
+        if self.unit is Unit.MESSAGES:
+            return writes
+        return writes * WRITE_BYTES + size * GROWTH + connections * self.bytes_per_connection
+
+    def format(self, amount: float) -> str:
+        """Return an amount with its unit."""
+        if self.unit is not Unit.BYTES:
+            return f"{amount:,.0f} {self.unit.value}"
+        return f"{amount / 1e3:,.0f} kB" if amount < 1e6 else f"{amount / 1e6:,.1f} MB"
+
+
+class Allowance:
+    """straybit's part of one limit. Methods take the number of its connections to the node."""
+
+    def __init__(self, limit: Limit) -> None:
+        self.limit = limit
+        self.written = 0
+        """An upper bound for what its writes hold."""
+        self._first_used = self._used_by_others = limit.used
+
+    def update(self, limit: Limit, connections: int) -> None:
+        """Take a new answer of the node."""
+        self.limit = limit
+        without_connections = limit.used - limit.cost_of(connections=connections)
+        self.written = min(self.written, max(0, without_connections - self._first_used))
+        self._used_by_others = max(self._first_used, without_connections - self.written)
+
+    @property
+    def free(self) -> int:
+        """What the user's own data and clients leave."""
+        return max(0, self.limit.size - self._used_by_others)
+
+    @property
+    def total(self) -> int:
+        """What straybit may hold at most."""
+        return math.floor(self.free * self.limit.share)
+
+    def left(self, connections: int) -> int:
+        """Return what straybit may still take."""
+        return self.total - self.written - self.limit.cost_of(connections=connections)
