@@ -58,12 +58,41 @@ def test_a_single_dollar_sign_is_refused(name, text):
         read(write(name, text))
 
 
-def test_a_value_in_the_shell_is_no_excuse(monkeypatch):
+def test_a_value_is_no_excuse_if_the_command_lacks_its_key(monkeypatch):
     """The slip may also be in the compose file that a description names."""
     monkeypatch.setenv("KEY", "price")
-    write("compose.yaml", SERVICES + SLIP)
-    with pytest.raises(TargetError, match="`reset` of db in compose.yaml has"):
+    write("compose.yaml", SERVICES + SLIP.replace("reset", "delete"))
+    with pytest.raises(TargetError, match=r"`delete` of db in compose.yaml .* \$\$KEY in the same"):
         read(write("straybit.yaml", HEAD + STATE))
+
+
+@pytest.mark.parametrize("origin", ["shell", ".env"])
+@pytest.mark.parametrize("files", [[], ["compose.yaml"], ["suite/straybit.yaml"]], ids=str)
+def test_a_variable_of_the_user_needs_a_value(files, origin, monkeypatch):
+    """An empty one is none, and the shell overrides `.env`."""
+    commands = "x-straybit: {write: {db: add -a $KEY $$ID}, read: {db: 'list -a ${KEY:?}'}}"
+    if "suite/straybit.yaml" in files:
+        Path("suite").mkdir()
+        write("suite/straybit.yaml", f"x-straybit-for: ../compose.yaml\n{commands}")
+    else:
+        write("compose.yaml", SERVICES + commands)
+    if origin == "shell":
+        monkeypatch.setenv("KEY", "plum")
+    else:
+        write(".env", "KEY=plum")
+    hints = read(*files)
+    assert (hints.write, hints.read) == ({"db": "add -a plum $ID"}, {"db": "list -a plum"})
+
+    monkeypatch.setenv("KEY", "")
+    with pytest.raises(TargetError, match="`write` of db .* needs a value"):
+        read(*files)
+
+
+def test_another_missing_variable_is_not_blamed_on_the_key(monkeypatch):
+    """Compose's own error names it."""
+    monkeypatch.setenv("KEY", "plum")
+    with pytest.raises(EngineError, match="required variable ABSENT"):
+        read(write("compose.yaml", SERVICES + "    command: ${ABSENT:?}\n" + SLIP))
 
 
 def test_the_last_override_decides():

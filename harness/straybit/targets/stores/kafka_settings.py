@@ -21,12 +21,12 @@ _KEEP_EVERYTHING = {
 
 
 class KafkaSettings(StoreSettings, frozen=True, kw_only=True):
-    """`acks` is for the producer, and the next three are for the topic.
+    """`acks` is for the producer, and the next three are for the topic. To Kafka, -1 means all.
 
     Without a SASL `mechanism`, the driver takes the first with which the password works.
     """
 
-    acks: Literal["all", 1] = "all"
+    acks: Literal["all", -1, 1] = "all"
     replication_factor: _Positive | None = None
     min_insync_replicas: _Positive | Literal["default"] | None = None
     flush_messages: Annotated[int, msgspec.Meta(ge=1)] | Literal["default"] = "default"

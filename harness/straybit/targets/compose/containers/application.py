@@ -5,25 +5,29 @@ from __future__ import annotations
 import json
 import os
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
 from straybit.backends.containers.details import ContainerSummary
-from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version
+from straybit.backends.containers.engine import Engine, EngineError, compose_version
 from straybit.backends.containers.guardian import ComposeCall
 from straybit.backends.containers.owner import RUN
 from straybit.inputs.advice import file_option
 from straybit.quoting import gate
+from straybit.targets.announce import announce
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
-from straybit.targets.compose.description.dollars import read_source, refuse_single_dollars
+from straybit.targets.compose.description import dollars
+from straybit.targets.compose.description.asking import FileReader
 from straybit.targets.compose.description.env_files import read_env_file
 from straybit.targets.compose.description.files import default_override, files_read
-from straybit.targets.compose.description.hints import KEY
+from straybit.targets.compose.description.hints import FILES_KEY, KEY
 from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
+from straybit.targets.compose.description.logins import find_changed_logins
 from straybit.targets.compose.description.own_file import split_files
-from straybit.targets.compose.description.unusable import naming_the_cause, why_no_services
+from straybit.targets.compose.description.source import Source
+from straybit.targets.compose.description.unusable import why_no_services
 from straybit_faults.attach.sockets import TABLES, outgoing, parse_sockets
 
 # Labels of the containers that compose creates.
@@ -42,7 +46,7 @@ class Application(ContainerGroup):
     If containers are running from these files, they are the application,
     whatever project name, profiles and variables they were started with.
     A description in a file of its own stands for its compose file, and raises TargetError if wrong.
-    So does a command with a single dollar sign before one of straybit's variables.
+    So does a command with a single dollar sign by mistake before one of straybit's variables.
     Secrets in the application's settings are registered for redaction.
     """
 
@@ -58,6 +62,7 @@ class Application(ContainerGroup):
         self._options = [f"--file={file}" for file in files]
         self.adjustments = ""
         """The override file with which straybit has started it. `model` does not show that."""
+        self._warnings: set[str] = set()
         _learn_env_files([Path.cwd() / ".env", self.folder / ".env"])
 
         self.project = self._find_running_project()
@@ -90,13 +95,14 @@ class Application(ContainerGroup):
             budget_s=COMPOSE_TIMEOUT_S,
         )
 
-    def ask_compose(self, *arguments: str, env: Mapping[str, str] = {}) -> str:
+    def ask_compose(self, *arguments: str) -> str:
         """Return the output of a compose command that only reads the files."""
-        words = ["compose", *self._options, *arguments]
+        return self._reader()(*arguments)
+
+    def _reader(self, *more_options: str) -> FileReader:
         names = ", ".join(map(os.path.relpath, self._files_read))
         what = "the compose file cannot be read" + (f" ({names})" if names else "")
-        with naming_the_cause(self._files_read):
-            return ask_docker(words, env=env, what=what)
+        return FileReader([*self._options, *more_options], self._files_read, what)
 
     def omitted_override(self) -> Path | None:
         """Return the override file that a plain `docker compose up` would add to `files`."""
@@ -157,11 +163,22 @@ class Application(ContainerGroup):
     def _add_description(self, project_dir: Path, env_files: Sequence[Path] = ()) -> None:
         """Check the description in the compose files, and add the one in a file of its own."""
         if self.model.get(KEY):
-            self._refuse_single_dollars()
+            self._refuse_single_dollars(self._find_variables_with_values)
+        files = list(self._files_read)
         if self.description is not None:
             options = [f"--project-directory={project_dir}", f"--project-name={self.project}"]
             options += [f"--env-file={path}" for path in env_files]
             self.model = self.description.add_to(self.model, options)
+            files.append(self.description.path)
+        if self.model.get(KEY):
+            self.model = {**self.model, FILES_KEY: list(map(str, files))}
+            self._warn_of_changed_logins(files)
+
+    def _warn_of_changed_logins(self, files: Sequence[Path]) -> None:
+        for warning in find_changed_logins(self.model, Source(files)):
+            if warning not in self._warnings:  # the files are read again once it runs
+                self._warnings.add(warning)
+                announce(warning)
 
     @property
     def folder(self) -> Path:
@@ -173,13 +190,21 @@ class Application(ContainerGroup):
     def _read_first_model(self) -> Model:
         try:
             return self._read_model()
-        except EngineError:
+        except EngineError as error:
+            # For `${KEY:?}`, compose would only ask for a value.
+            others = set(dollars.VARIABLES).difference(error.reason.split())
             with suppress(EngineError):
-                self._refuse_single_dollars()  # for `${KEY:?}`, compose would ask for a value
+                self._refuse_single_dollars(lambda: others)
             raise
 
-    def _refuse_single_dollars(self) -> None:
-        refuse_single_dollars(read_source(self.ask_compose), self._files_read)
+    def _refuse_single_dollars(self, find_values: Callable[[], Collection[str]]) -> None:
+        source = dollars.read_source(self._reader())
+        dollars.refuse_single_dollars(source, self._files_read, find_values)
+
+    def _find_variables_with_values(self) -> list[str]:
+        """Compose looks for its default files only as long as none is named."""
+        defaults = [] if self._options else [f"--file={file}" for file in self._files_read]
+        return dollars.find_variables_with_values(self._reader(*defaults))
 
     def _read_running_model(self, running: Collection[str]) -> Model:
         """Return a model with an entry for each running service, even if the files have none."""

@@ -2,7 +2,7 @@
 
 Compose turns `rm -rf /data/$KEY` into `rm -rf /data/`, and its model shows no trace of that.
 So these functions ask compose for the description as it was written, with anchors resolved
-and comments removed.
+and comments removed. A user's own variable of such a name is allowed where it cannot be that slip.
 """
 
 from __future__ import annotations
@@ -10,29 +10,28 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
+from tempfile import TemporaryFile
 
-from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.backends.containers.engine import EngineError
+from straybit.targets.compose.description.asking import FileReader
 from straybit.targets.compose.description.hints import KEY, Hints
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import refuse
 
 VARIABLES = ("ID", "KEY", "VALUE")
+_NEEDED = {"write": {"ID"}, "put": {"KEY", "VALUE"}, "get": {"KEY"}, "delete": {"KEY"}}
+"""The variables that straybit fills in, by the key of the command."""
 
+_VARIABLE = rf"\{{?({'|'.join(VARIABLES)})\b"
 # `$$` comes first, so that dollar signs pair up from the left, as in compose.
-_DOLLAR = re.compile(rf"\$\$|\$\{{?({'|'.join(VARIABLES)})\b", re.ASCII)
+_SINGLE_DOLLAR = re.compile(rf"\$\$|\${_VARIABLE}", re.ASCII)
+_DOUBLE_DOLLAR = re.compile(rf"\$\$(?:{_VARIABLE})?", re.ASCII)
+_PROBE_KEY = f"{KEY}-variables"
 _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
-
-
-class AskCompose(Protocol):
-    """Runs compose on some files, with more environment variables. Raises EngineError."""
-
-    def __call__(self, *arguments: str, env: Mapping[str, str] = ...) -> str:
-        """Return its output."""
 
 
 @dataclass(frozen=True)
@@ -52,20 +51,39 @@ class SingleDollar:
         place = " or ".join(map(os.path.relpath, files))
         wrong = " and ".join(f"${name}" for name in self.variables)
         right = " and ".join(f"$${name}" for name in self.variables)
+        needs = "a value"
+        if needed := " and ".join(f"$${name}" for name in sorted(_NEEDED.get(self.key, ()))):
+            needs += f", and {needed} in the same command"
         return (
             f"{command} in {place} has {wrong} with a single dollar sign, which compose replaces, "
-            f"usually with nothing; write {right}, or rename the variable if it is your own"
+            f"usually with nothing; write {right}. A variable of your own needs {needs}"
         )
 
 
-def find_single_dollars(source: Model) -> list[SingleDollar]:
-    """Return the mistakes in a model whose variables compose has not replaced."""
+def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> list[SingleDollar]:
+    """Return the mistakes in a model whose variables compose has not replaced.
+
+    The variables `with_values` are the user's own, unless the command lacks one of straybit's.
+    """
     mistakes = []
     for key, owner, command in _commands_in(source):
-        names = filter(None, _DOLLAR.findall(command))
-        if variables := tuple(dict.fromkeys(names)):
+        is_complete = _NEEDED.get(key, set()) <= set(_DOUBLE_DOLLAR.findall(command))
+        own = with_values if is_complete else ()
+        names = dict.fromkeys(filter(None, _SINGLE_DOLLAR.findall(command)))
+        if variables := tuple(name for name in names if name not in own):
             mistakes.append(SingleDollar(key, owner, variables))
     return mistakes
+
+
+def find_variables_with_values(ask: FileReader) -> list[str]:
+    """Return those of `VARIABLES` that compose replaces with something. `ask` must name files."""
+    probe = {_PROBE_KEY: {name: f"${{{name}:+yes}}" for name in VARIABLES}}
+    with TemporaryFile() as file, suppress(EngineError):
+        file.write(json.dumps(probe).encode())
+        file.seek(0)
+        model = json.loads(ask("--file=-", "config", "--format=json", stdin=file))
+        return [name for name in VARIABLES if model.get(_PROBE_KEY, {}).get(name)]
+    return []
 
 
 def _commands_in(source: Model) -> Iterator[tuple[str, str, str]]:
@@ -81,7 +99,7 @@ def _commands_in(source: Model) -> Iterator[tuple[str, str, str]]:
                 yield key, owner, command
 
 
-def read_source(ask: AskCompose, *flags: str) -> Model:
+def read_source(ask: FileReader, *flags: str) -> Model:
     """Return a model in which `VARIABLES` have not been replaced. Raises EngineError."""
     words = ["config", *flags, "--format=json"]
     try:
@@ -95,21 +113,24 @@ def read_source(ask: AskCompose, *flags: str) -> Model:
     return source
 
 
-def refuse_single_dollars(source: Model, files: Sequence[Path]) -> None:
-    """Raise TargetError for the mistakes in `source`, which compose has merged from `files`."""
-    mistakes = find_single_dollars(source)
+def refuse_single_dollars(
+    source: Model, files: Sequence[Path], find_values: Callable[[], Collection[str]]
+) -> None:
+    """Raise TargetError for the mistakes in `source`, which compose has merged from `files`.
+
+    `find_values` returns the variables that have a value, and is only called if that matters.
+    """
+    with_values = find_values() if find_single_dollars(source) else ()
+    mistakes = find_single_dollars(source, with_values)
     origins: dict[SingleDollar, list[Path]] = {}
     if mistakes and len(files) > 1:
         for file in files:  # a later file overrides an earlier one
-            origins |= {mistake: [file] for mistake in _mistakes_of(file)}
+            origins |= {mistake: [file] for mistake in _mistakes_of(file, with_values)}
     refuse([mistake.describe(origins.get(mistake, files)) for mistake in mistakes])
 
 
-def _mistakes_of(file: Path) -> list[SingleDollar]:
-    def ask(*arguments: str, env: Mapping[str, str] = {}) -> str:
-        words = ["compose", "--project-name=straybit", f"--file={file}", *arguments]
-        return ask_docker(words, env=env)
-
+def _mistakes_of(file: Path, with_values: Collection[str]) -> list[SingleDollar]:
+    ask = FileReader(["--project-name=straybit", f"--file={file}"], [file])
     with suppress(EngineError):  # it may be incomplete by itself
-        return find_single_dollars(read_source(ask, "--no-consistency"))
+        return find_single_dollars(read_source(ask, "--no-consistency"), with_values)
     return []

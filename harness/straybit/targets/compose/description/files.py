@@ -52,17 +52,24 @@ def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
     """
     anywhere = re.compile(rf"^[ \t]*{re.escape(key)}\s*:", re.MULTILINE)
     indented = re.compile(rf"^[ \t]+{re.escape(key)}\s*:", re.MULTILINE)
-    pending = list(files)
-    for path in pending:
+    for path in with_referenced(files):
         text = read_without_comments(path)
         if path not in files and anywhere.search(text):
             yield f"in the included file {path.name}"
         elif indented.search(text):
             yield f"under another key in {path.name}"
+
+
+def with_referenced(files: Sequence[Path]) -> list[Path]:
+    """Return these files, and those that they seem to include or extend."""
+    found = list(files)
+    for path in found:
+        text = read_without_comments(path)
         for name in _FILE_NAME.findall(text) if _REFERENCE.search(text) else ():
             other = (path.parent / name).resolve()
-            if other not in pending and other.is_file():
-                pending.append(other)
+            if other not in found and other.is_file():
+                found.append(other)
+    return found
 
 
 def may_have_key(key: str, path: Path) -> bool:
@@ -82,8 +89,12 @@ def encoding_of(data: bytes) -> str:
 
 def read_without_comments(path: Path) -> str:
     """Return the text of a YAML file, with its line numbers; "" if it is no readable file."""
+    return _COMMENT.sub("", read_text(path))
+
+
+def read_text(path: Path) -> str:
+    """Return the text of a file in any encoding that compose reads; "" if it cannot be read."""
     with suppress(OSError):
         if path.is_file():  # only compose may read a pipe
-            text = path.read_text(encoding_of(path.read_bytes()), errors="replace")
-            return _COMMENT.sub("", text)
+            return path.read_text(encoding_of(path.read_bytes()), errors="replace")
     return ""

@@ -15,16 +15,20 @@ from straybit.chaos.errors import TargetError
 from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
-from straybit.targets.compose.description import stores
+from straybit.targets.compose.description import forms, stores
+from straybit.targets.compose.description.errors import DescriptionError, shown, unknown_key
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mounts import bind_mounts_of
+from straybit.targets.compose.description.source import Source
 from straybit.targets.stores.settings import StoreSettings
 from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"
 FOR_KEY = f"{KEY}-for"
 """In a file of its own, the key with the path of the compose file, relative to the description."""
+FILES_KEY = f"{KEY}-files"
+"""In a model, the key with the paths of the files that it was read from, if they are known."""
 
 T = TypeVar("T")
 
@@ -47,6 +51,9 @@ class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     https: bool = False
     keys_from: str = ""
     anonymous: bool = False
+
+    def __repr__(self) -> str:
+        return f"S3Hint(port={self.port})"  # a traceback must show no key
 
 
 class TlsHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -178,16 +185,43 @@ _EXAMPLES = {
 }
 """The form of each key's value, for error messages."""
 
+_OTHER_KEYS_BY_SERVICE = (
+    "notices",
+    "may_restart",
+    "s3",
+    "tls",
+    "sqlite",
+    "exclude",
+    "may_restore",
+    "copy_mounts",
+)
+"""The keys that name services, apart from commands and `stores`."""
+
 
 def hints_in(model: Model, overrides: Hints) -> Hints:
     """Return the hints in a compose file, combined with `overrides`. Raises TargetError."""
+    try:
+        return _combine(model, overrides)
+    except DescriptionError as error:
+        raise TargetError(_with_line(error, model)) from None
+
+
+def _with_line(error: DescriptionError, model: Model) -> str:
+    source = Source([Path(name) for name in model.get(FILES_KEY, ())])
+    # The mistake may also be in an option of the command line.
+    is_in_file = source.find([KEY, *error.path[:1]])
+    entry = source.find_nearest([KEY, *error.path]) if is_in_file else None
+    return f"{str(error).rstrip('.')}. See {entry.place}." if entry else str(error)
+
+
+def _combine(model: Model, overrides: Hints) -> Hints:
     in_file = hints_as_written(model)
     _learn_secrets(in_file)
     _learn_secrets(overrides)
     groups = in_file.groups | stores.implied_groups(
         in_file.stores, in_file.groups, model["services"]
     )
-    _validate_groups(groups, model)
+    _validate_groups(groups, in_file, model)
     traffic = overrides.traffic or in_file.traffic
     may_restart = dict.fromkeys(in_file.may_restart + overrides.may_restart)
     exclude = _by_service(in_file.exclude, groups)
@@ -233,6 +267,9 @@ def _learn_secrets(hints: Hints) -> None:
         commands += by_service.values()
     for command in commands:
         gate.learn_shell_command(command)
+    for endpoint in hints.s3.values():
+        if not endpoint.keys_from:
+            gate.learn_secret(endpoint.secret_key)
 
 
 def _by_service(values: Mapping[str, T], groups: Mapping[str, Sequence[str]]) -> dict[str, T]:
@@ -267,65 +304,64 @@ def hints_as_written(model: Model) -> Hints:
     unescaped = json.dumps(model.get(KEY) or {}).replace("$$", "$")
     values = json.loads(unescaped)
     if not isinstance(values, dict):
-        raise TargetError(f"{KEY} must be a mapping. Its keys are {', '.join(_EXAMPLES)}.")
-    _refuse_unknown_keys(KEY, values, Hints.__struct_fields__)
-    if isinstance(values.get("s3"), dict):
-        for service, settings in values["s3"].items():
-            if isinstance(settings, dict):
-                _refuse_unknown_keys(f"{KEY}.s3.{service}", settings, S3Hint.__struct_fields__)
+        raise DescriptionError(f"{KEY} must be a mapping. Its keys are {', '.join(_EXAMPLES)}.")
+    types = forms.field_types(Hints)
+    for key, value in values.items():
+        if key not in types:
+            raise unknown_key(KEY, [key], value, types)
     described = stores.parse_stores(values.pop("stores", None) or {})
+    values = {key: forms.as_meant(value, types[key], [key]) for key, value in values.items()}
     for key, value in values.items():
         try:
             # Not strict, because compose turns `port: ${PORT}` into text.
             msgspec.convert({key: value}, Hints, strict=False)
         except msgspec.ValidationError as error:
-            raise TargetError(f"{KEY}: {error}. Write `{key}: {_EXAMPLES[key]}`.") from error
+            problem = str(error).replace(repr(value), repr(shown(str(value))))
+            message = f"{KEY}: {problem}. Write `{key}: {_EXAMPLES[key]}`."
+            raise DescriptionError(message, [key]) from None
     return msgspec.structs.replace(msgspec.convert(values, Hints, strict=False), stores=described)
 
 
-def _refuse_unknown_keys(place: str, keys: Iterable[str], known: Sequence[str]) -> None:
-    for key in keys:
-        if key not in known:
-            suggestion = suggest_alternatives(key, known, "its keys are")
-            raise TargetError(f"{place} has no key {key!r}; {suggestion}.")
-
-
-def _validate_groups(groups: Mapping[str, Sequence[str]], model: Model) -> None:
+def _validate_groups(groups: Mapping[str, Sequence[str]], in_file: Hints, model: Model) -> None:
     for group, members in groups.items():
+        path = ["groups", group] if group in in_file.groups else ["stores", group, "nodes"]
         if group in model["services"]:
-            raise TargetError(f"groups: {group!r} is the name of a service; choose another name.")
+            message = f"groups: {group!r} is the name of a service; choose another name."
+            raise DescriptionError(message, path)
         if not members:
-            raise TargetError(f"groups: {group!r} has no services.")
-        _require_known(members, list(model["services"]))
+            raise DescriptionError(f"groups: {shown(group)!r} has no services.", path)
+        _require_known(members, list(model["services"]), path)
 
 
 def _validate(hints: Hints, model: Model) -> None:
+    _validate_patterns(hints)
+    _require_pairs(hints)
+    for mistake in stores.find_mistakes(hints.stores, hints.groups, model["services"]):
+        raise mistake
+
+    names_by_key: dict[str, Iterable[str]] = {**hints.commands, "stores": hints.driven}
+    for key in _OTHER_KEYS_BY_SERVICE:
+        names_by_key[key] = getattr(hints, key)
+    for key, names in names_by_key.items():
+        _require_known(names, [*model["services"], *hints.groups], [key])
+    key_holders = [hint.keys_from for hint in hints.s3.values() if hint.keys_from]
+    _require_known(key_holders, list(model["services"]), ["s3"])
+    for service, points in hints.copy_mounts.items():
+        _require_bind_mounts(service, points, model["services"][service])
+
+
+def _validate_patterns(hints: Hints) -> None:
     for key, patterns in (("notices", hints.notices), ("checks", hints.checks)):
-        for pattern in patterns.values():
+        for name, pattern in patterns.items():
             try:
                 re.compile(pattern)
             except re.error as error:
-                message = f"{key}: {pattern!r} is not a regular expression: {error}"
-                raise TargetError(message) from error
+                message = f"{key}: {gate.mask(pattern)!r} is not a regular expression: {error}"
+                raise DescriptionError(message, [key, name]) from None
     for check, pattern in hints.checks.items():
         if re.search(pattern, ""):
-            raise TargetError(f"checks: the pattern of {check}, {pattern!r}, matches any line.")
-
-    _require_pairs(hints)
-    for mistake in stores.find_mistakes(hints.stores, hints.groups, model["services"]):
-        raise TargetError(mistake)
-
-    names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
-    names += [*hints.s3, *hints.healthy, *hints.tls, *hints.sqlite, *hints.exclude]
-    names += [*hints.write, *hints.read, *hints.leader, *hints.may_restore]
-    names += [*hints.put, *hints.get, *hints.delete, *hints.driven, *hints.copy_mounts]
-    if not isinstance(hints.traffic, str):
-        names += hints.traffic
-    _require_known(names, [*model["services"], *hints.groups])
-    key_holders = [hint.keys_from for hint in hints.s3.values() if hint.keys_from]
-    _require_known(key_holders, list(model["services"]))
-    for service, points in hints.copy_mounts.items():
-        _require_bind_mounts(service, points, model["services"][service])
+            message = f"checks: the pattern of {check}, {gate.mask(pattern)!r}, matches any line."
+            raise DescriptionError(message, ["checks", check])
 
 
 def _require_bind_mounts(name: str, points: Iterable[str], service: Model) -> None:
@@ -333,9 +369,10 @@ def _require_bind_mounts(name: str, points: Iterable[str], service: Model) -> No
     known = bind_mounts_of(service)
     for point in points if service else ():
         if point not in known:
-            raise TargetError(
-                f"copy_mounts: {name} has no bind mount at {point}. "
-                f"Inside its container, it has these: {', '.join(known) or 'none'}."
+            raise DescriptionError(
+                f"copy_mounts: {name} has no bind mount at {shown(point)}. "
+                f"Inside its container, it has these: {', '.join(known) or 'none'}.",
+                ["copy_mounts", name],
             )
 
 
@@ -344,15 +381,17 @@ def _require_pairs(hints: Hints) -> None:
     for first, second in (("write", "read"), ("put", "get")):
         if bool(commands[first]) != bool(commands[second]):
             missing = second if commands[first] else first
-            raise TargetError(
-                f"`{first}` and `{second}` need each other. Add `{missing}: {_EXAMPLES[missing]}`."
+            raise DescriptionError(
+                f"`{first}` and `{second}` need each other. Add `{missing}: {_EXAMPLES[missing]}`.",
+                [first if commands[first] else second],
             )
     if hints.delete and hints.delete.keys() != hints.put.keys():
-        raise TargetError("`delete` must name the same services as `put`.")
+        raise DescriptionError("`delete` must name the same services as `put`.", ["delete"])
 
 
-def _require_known(names: Iterable[str], known: Sequence[str]) -> None:
+def _require_known(names: Iterable[str], known: Sequence[str], path: Sequence[str]) -> None:
     for name in names:
         if name not in known:
             suggestion = suggest_alternatives(name, known, "there are")
-            raise TargetError(f"There is no service {name!r}; {suggestion}")
+            message = f"There is no service {shown(name)!r}; {suggestion}"
+            raise DescriptionError(message, [*path, name])

@@ -8,31 +8,43 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
-from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.errors import TargetError
-from straybit.targets.compose.description.dollars import find_single_dollars
+from straybit.quoting import gate
+from straybit.targets.compose.description.asking import FileReader
+from straybit.targets.compose.description.dollars import (
+    find_variables_with_values,
+    refuse_single_dollars,
+)
+from straybit.targets.compose.description.errors import shown
 from straybit.targets.compose.description.files import may_have_key
 from straybit.targets.compose.description.hints import FOR_KEY, KEY
 from straybit.targets.compose.description.links import Model
-from straybit.targets.compose.description.mistakes import refuse
-from straybit.targets.compose.description.unusable import misspelling_of, naming_the_cause
+from straybit.targets.compose.description.unusable import misspelling_of
 
 
 @dataclass(frozen=True)
 class DescriptionFile:
-    """The file at `path`, which describes the services of `compose_file`."""
+    """The file at `path`, which describes the services of `compose_file`.
+
+    `source` is its content, with the variables as they are written.
+    """
 
     path: Path
     compose_file: Path
+    source: Model = field(repr=False, compare=False)
 
     def add_to(self, model: Model, options: Sequence[str]) -> Model:
         """Return a model with the keys of both files. Raises TargetError and EngineError.
 
         `options` tell compose where to find the values of variables.
         """
+        # The description itself is left out, since it may require a variable that has no value.
+        ask = FileReader(["--project-name=straybit", *options], [])
+        refuse_single_dollars(self.source, [self.path], partial(find_variables_with_values, ask))
         content = _parse(self.path, options)
         if KEY not in content and KEY not in model:
             raise TargetError(
@@ -43,7 +55,7 @@ class DescriptionFile:
         shared = model.get(KEY) or {}
         if not (isinstance(own, dict) and isinstance(shared, dict)):
             raise TargetError(f"{KEY} must be a mapping.")
-        if twice := [f"`{key}`" for key in own if key in shared]:
+        if twice := [f"`{shown(key)}`" for key in own if key in shared]:
             raise TargetError(
                 f"Both {os.path.relpath(self.path)} and {os.path.relpath(self.compose_file)} have "
                 f"{' and '.join(twice)} in {KEY}. Keep each key in only one of them."
@@ -71,23 +83,21 @@ def split_files(files: Sequence[str]) -> tuple[list[str], DescriptionFile | None
 def _check_source(path: Path, content: Model) -> DescriptionFile:
     if wrong := misspelling_of(KEY, content):
         raise TargetError(f"{path} has no {KEY}. Write that instead of `{wrong}`.")
-    refuse([mistake.describe([path]) for mistake in find_single_dollars(content)])
     if content.get("services"):
         raise TargetError(f"{path} has {FOR_KEY}, so its services belong in the compose file.")
     name = str(content.get(FOR_KEY) or "").replace("$$", "$")
     compose_file = path.resolve().parent / name
     if not compose_file.is_file():
         raise TargetError(
-            f"{FOR_KEY} in {path} names {name!r}, which is not a file. "
+            f"{FOR_KEY} in {path} names {gate.quote_address(name)!r}, which is not a file. "
             f"Write the path of the compose file, relative to {path.name}."
         )
-    return DescriptionFile(path.resolve(), Path(os.path.normpath(compose_file)))
+    return DescriptionFile(path.resolve(), Path(os.path.normpath(compose_file)), content)
 
 
 def _parse(path: Path, options: Sequence[str], *flags: str) -> Model:
-    words = ["compose", "--project-name=straybit", *options, f"--file={path}"]
-    words += ["config", *flags, "--format=json"]
-    with naming_the_cause([path]):
-        output = ask_docker(words, what=f"{os.path.relpath(path)} cannot be read")
+    what = f"{os.path.relpath(path)} cannot be read"
+    ask = FileReader(["--project-name=straybit", *options, f"--file={path}"], [path], what)
+    output = ask("config", *flags, "--format=json")
     model: Model = json.loads(output)
     return model

@@ -14,6 +14,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from string import Template
 
+from straybit.quoting.patterns import MASK
+
 _VALUE = r"""(?:"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|(\S+))"""
 _SUBSTITUTED_FILE = re.compile(r"(?:\$\(|`)\s*(?:cat |<)\s*([^\s)`]+)\s*[)`]")
 _SHELL_VARIABLE = re.compile(r"\$\{(\w+)(?::?\?[^}]*|:?-([^}]*))\}")
@@ -24,7 +26,7 @@ class _Login(Template):
 
 
 class UnresolvedError(LookupError):
-    """No container has what `reference` names."""
+    """No container has what `reference` names. That is `***` if it may be part of a password."""
 
     def __init__(self, reference: str) -> None:
         super().__init__(reference)
@@ -95,8 +97,14 @@ def resolve(text: str, sources: Sequence[LoginSource]) -> str:
         found = (source.look_up(reference) for source in sources)
         values[reference] = next((value for value in found if value is not None), None)
         if values[reference] is None:
-            raise UnresolvedError(reference)
+            raise UnresolvedError(reference if _is_deliberate(reference, text) else MASK)
     return template.safe_substitute(values)
+
+
+def _is_deliberate(reference: str, text: str) -> bool:
+    """Return whether a reference is more than a dollar sign that a password happens to have."""
+    is_whole_text = text in (f"${reference}", f"${{{reference}}}")
+    return ":" in reference or (is_whole_text and reference.isupper())
 
 
 def find_setting(content: str, setting: str) -> str | None:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 import msgspec
 
-from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
+from straybit.targets.compose.description import forms
+from straybit.targets.compose.description.errors import DescriptionError, dotted, shown
 from straybit.targets.stores.catalog import KINDS, driver_for
-from straybit.targets.stores.settings import SECRETS, TEXTS, StoreSettings
+from straybit.targets.stores.settings import SECRETS, StoreSettings
 from straybit_faults.names import suggest_alternatives
 
 EXAMPLE = "{cache: {kind: redis, nodes: [redis-1, redis-2]}}"
@@ -21,54 +21,46 @@ _Groups = Mapping[str, Sequence[str]]
 def parse_stores(values: object) -> dict[str, StoreSettings]:
     """Return the stores as they are written. Raises TargetError."""
     if not isinstance(values, dict) or not all(isinstance(one, dict) for one in values.values()):
-        raise TargetError(f"`stores` needs the settings of each store. Write `stores: {EXAMPLE}`.")
+        message = f"`stores` needs the settings of each store. Write `stores: {EXAMPLE}`."
+        raise DescriptionError(message, ["stores"])
     return {name: parse_store(name, settings) for name, settings in values.items()}
 
 
 def parse_store(name: str, values: Mapping[str, object]) -> StoreSettings:
     """Return the settings of one store. Raises TargetError, which never quotes a secret."""
-    place = f"stores.{name}"
-    kind = str(values.get("kind") or "").lower()
-    if kind not in KINDS:
-        problem = f"has the unknown kind {kind!r}" if kind else "needs a `kind`"
-        raise TargetError(
-            f"{place} {problem}; {suggest_alternatives(kind, KINDS, 'there are')}. "
-            "Describe any other store with `write` and `read`."
-        )
+    path = ["stores", name]
+    given = {key: value for key, value in values.items() if value is not None}
+    _learn_secrets(given)
+    given["kind"] = kind = _kind_of(given, path)
+    if isinstance(given.get("nodes"), str):
+        given["nodes"] = [given["nodes"]]
     settings_type = driver_for(kind).settings_type
-    known = settings_type.__struct_fields__
-    given = {key: _as_meant(key, value) for key, value in values.items() if value is not None}
-    for key in given:
-        if key not in known:
-            suggestion = suggest_alternatives(key, known, "its keys are")
-            raise TargetError(f"{place} has no key {key!r}; {suggestion}.")
-    for key in given.keys() & SECRETS:
-        if "$" not in (secret := str(given[key])):
-            gate.learn_secret(secret)
-    try:
-        # Not strict, because compose turns `port: ${PORT}` into text.
-        settings = msgspec.convert(given | {"kind": kind}, settings_type, strict=False)
-    except msgspec.ValidationError as error:
-        raise TargetError(_explain(place, str(error), settings_type)) from None
+    given = forms.fields_as_meant(given, settings_type, path)
+    settings = msgspec.convert(given, settings_type, strict=False)
     if (settings.certificate or settings.key) and not settings.tls:
-        raise TargetError(f"{place} has a `certificate` or a `key`, so it needs `tls: true`.")
+        message = f"{dotted(path)} has a `certificate` or a `key`, so it needs `tls: true`."
+        raise DescriptionError(message, path)
     return settings
 
 
-def _as_meant(key: str, value: object) -> object:
-    if key in TEXTS:
-        return str(value) if type(value) is int else value
-    if key == "nodes":
-        return [value] if isinstance(value, str) else value
-    # Among words, a number that compose has made a text would count as an unknown word.
-    return int(value) if isinstance(value, str) and value.isdecimal() else value
+def _learn_secrets(given: Mapping[str, object]) -> None:
+    secrets = [str(given.get(key, "")) for key in SECRETS]
+    secrets.append(str(given.get("user", "")).partition(":")[2])  # etcd takes NAME:PASSWORD
+    for secret in secrets:
+        if "$" not in secret:
+            gate.learn_secret(secret)
 
 
-def _explain(place: str, error: str, settings_type: type[StoreSettings]) -> str:
-    problem, _, path = error.partition(" - at `$.")
-    key = re.match(r"\w*", path)[0]  # type: ignore[index]  # it always matches
-    choices = f" Write the default, {text}." if (text := settings_type.durability.get(key)) else ""
-    return f"{place}.{key}: {problem}.{choices}"
+def _kind_of(given: Mapping[str, object], path: Sequence[str]) -> str:
+    kind = str(given.get("kind") or "").lower()
+    if kind not in KINDS:
+        problem = f"has the unknown kind {shown(kind)!r}" if kind else "needs a `kind`"
+        raise DescriptionError(
+            f"{dotted(path)} {problem}; {suggest_alternatives(kind, KINDS, 'there are')}. "
+            "Describe any other store with `write` and `read`.",
+            [*path, "kind"],
+        )
+    return kind
 
 
 def implied_groups(
@@ -96,19 +88,31 @@ def _services_in(names: Sequence[str], groups: _Groups) -> tuple[str, ...]:
 
 def find_mistakes(
     stores: Mapping[str, StoreSettings], groups: _Groups, services: Collection[str]
-) -> Iterator[str]:
-    """Yield a sentence for each store whose nodes cannot be right."""
+) -> Iterator[DescriptionError]:
+    """Yield an error for each store whose nodes cannot be right."""
     owners: dict[str, str] = {}
     for name, store in stores.items():
-        if name == "S3":
-            yield "stores.S3 has the name of the store behind `s3`. Rename it."
-        if name not in groups and name not in services:
-            yield f"stores.{name} needs `nodes`, with the services that keep its data."
-        elif not set(store.nodes) <= set(groups.get(name, [name])):
-            yield f"stores.{name} has the name of other services than its `nodes`. Rename it."
-        for service in store.port if isinstance(store.port, dict) else ():
-            if service not in store.nodes:
-                yield f"stores.{name}.port names {service}, which is none of its `nodes`."
+        path = ["stores", name]
+        for problem in _find_problems(name, store, groups, services):
+            yield DescriptionError(f"{dotted(path)}{problem}", path)
         for service in store.nodes:
-            if owners.setdefault(service, name) != name:
-                yield f"{service} is in the stores {owners[service]} and {name}. Choose one."
+            if (owner := owners.setdefault(service, name)) != name:
+                both = f"{shown(owner)} and {shown(name)}"
+                yield DescriptionError(
+                    f"{shown(service)} is in the stores {both}. Choose one.", path
+                )
+
+
+def _find_problems(
+    name: str, store: StoreSettings, groups: _Groups, services: Collection[str]
+) -> Iterator[str]:
+    """Yield the rest of a sentence that begins with the store's place."""
+    if name == "S3":
+        yield " has the name of the store behind `s3`. Rename it."
+    if name not in groups and name not in services:
+        yield " needs `nodes`, with the services that keep its data."
+    elif not set(store.nodes) <= set(groups.get(name, [name])):
+        yield " has the name of other services than its `nodes`. Rename it."
+    for service in store.port if isinstance(store.port, dict) else ():
+        if service not in store.nodes:
+            yield f".port names {shown(service)}, which is none of its `nodes`."

@@ -7,12 +7,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from difflib import get_close_matches
 from pathlib import Path
 
-from straybit.backends.containers.engine import EngineError
 from straybit.targets.compose.description.files import encoding_of, read_without_comments
 from straybit.targets.compose.description.hints import FOR_KEY, KEY, Hints
 from straybit.targets.compose.description.links import Model
@@ -26,25 +24,14 @@ _TAB = re.compile(r" *\t\s*\S")
 _YAML_ERROR = re.compile(r"(?<![\w.])yaml(:| load error)")
 
 
-@contextmanager
-def naming_the_cause(files: Sequence[Path]) -> Iterator[None]:
-    """Add the cause to an EngineError of compose, if one of its files shows it."""
-    try:
-        yield
-    except EngineError as error:
-        message = _explain(error, files) if error.reason else ""
-        if not message:
-            raise
-        raise EngineError(message, error.reason, output=error.output) from None
-
-
-def _explain(error: EngineError, files: Sequence[Path]) -> str:
+def explain_error(message: str, reason: str, files: Sequence[Path]) -> str:
+    """Return a better `message` for compose's `reason`, if one of its files shows the cause."""
     for file in files:
         if problem := why_unreadable(file):
             return f"{os.path.relpath(file)} {problem}"
     for file in files:
-        if problem := _find_wrong_line(read_without_comments(file), error.reason):
-            return f"{error}. In {os.path.relpath(file)}, {problem}"
+        if problem := _find_wrong_line(read_without_comments(file), reason):
+            return f"{message}. In {os.path.relpath(file)}, {problem}"
     if len(files) == 1 and (problem := why_empty(files[0])):  # an override may be empty
         return f"{os.path.relpath(files[0])} {problem}"
     return ""

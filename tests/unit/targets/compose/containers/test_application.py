@@ -48,9 +48,10 @@ def file(tmp_path, monkeypatch):
     """The compose file of the current folder. It names its project `shop`."""
     web = {"networks": {"default": None}, "environment": {"URL": "redis://queue"}}
     model = {"name": "shop", "services": {"web": web, "queue": {"networks": {"default": None}}}}
-    module = "straybit.targets.compose.containers.application"
-    monkeypatch.setattr(f"{module}.compose_version", Mock())
-    monkeypatch.setattr(f"{module}.ask_docker", Mock(return_value=json.dumps(model)))
+    package = "straybit.targets.compose"
+    monkeypatch.setattr(f"{package}.containers.application.compose_version", Mock())
+    ask_docker = Mock(return_value=json.dumps(model))
+    monkeypatch.setattr(f"{package}.description.asking.ask_docker", ask_docker)
     monkeypatch.chdir(tmp_path)
     for variable in ("COMPOSE_PROJECT_NAME", "COMPOSE_FILE"):
         monkeypatch.delenv(variable, raising=False)

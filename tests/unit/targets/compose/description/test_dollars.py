@@ -43,3 +43,25 @@ def test_every_command_is_searched_and_nothing_else():
     mistakes = find_single_dollars({"x-straybit": commands | others})
     assert mistakes == [SingleDollar(key, "db", ("VALUE", "ID")) for key in commands]
     assert find_single_dollars({"x-straybit": {"traffic": "buy $ID"}})
+
+
+@pytest.mark.parametrize(
+    ("key", "command", "refused"),
+    [
+        ("write", "add -a $KEY $$ID", ()),
+        ("write", "add -a $KEY", ("KEY",)),
+        ("write", "add $$ID $ID", ("ID",)),
+        ("put", "set -a ${KEY} $${KEY} $$VALUE", ()),
+        ("put", "set $$KEY $VALUE", ("VALUE",)),
+        ("put", "set $KEY $$VALUE", ("KEY",)),
+        ("get", "get -a $KEY $$KEY", ()),
+        ("delete", "rm /$KEY", ("KEY",)),
+        ("delete", "rm /$$$KEY", ("KEY",)),
+        ("delete", "rm /$KEY $$KEYS", ("KEY",)),
+        ("reset", "flush -a $KEY", ()),
+    ],
+)
+def test_a_variable_with_a_value_is_the_users_own(key, command, refused):
+    """That holds only if the command also has each variable that straybit fills in."""
+    mistakes = find_single_dollars({"x-straybit": {key: {"db": command}}}, ["KEY", "VALUE"])
+    assert mistakes == ([SingleDollar(key, "db", refused)] if refused else [])

@@ -68,3 +68,13 @@ def test_init_tries_each_place_that_has_a_password():
     logins = find_logins(redis, [source(REDIS_PASSWORD="old")], ["/other.conf", "/redis.conf"])
     places = [login.get("password") for login in logins]
     assert places == [None, "$REDIS_PASSWORD", "${file:/redis.conf:requirepass}"]
+
+
+@pytest.mark.parametrize(
+    ("text", "named"), [("$SECRET", "SECRET"), ("root:ab$CD", "***"), ("$ecret", "***")]
+)
+def test_a_missing_variable_is_not_named_if_it_may_be_a_password(text, named):
+    """A dollar sign in a literal password looks like a reference."""
+    with pytest.raises(UnresolvedError) as caught:
+        resolve(text, [source()])
+    assert (caught.value.reference, caught.value.is_variable) == (named, True)

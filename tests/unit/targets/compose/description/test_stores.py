@@ -60,7 +60,7 @@ def test_a_password_is_never_shown():
         ({"a": {}}, "stores.a needs a `kind`"),
         ({"a": {"kind": "rediss"}}, "unknown kind 'rediss'.* redis"),
         ({"a": {"kind": "redis", "w": 1}}, "stores.a has no key 'w'"),
-        ({"a": {"kind": "mongodb", "w": "all"}}, r"stores\.a\.w: .* or majority"),
+        ({"a": {"kind": "mongodb", "w": "all"}}, "stores.a.w must be default, majority or a whole"),
         ({"a": {"kind": "redis", "rate": -1}}, r"stores\.a\.rate"),
         ({"a": {"kind": "etcd", "key": "/key.pem"}}, "needs `tls: true`"),
         ({"db": {"kind": "redis"}}, "stores.db needs `nodes`"),
