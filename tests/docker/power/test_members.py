@@ -118,3 +118,41 @@ def test_mistakes_are_errors_that_say_what_to_change(file, start):
         trial.join("right")
     with pytest.raises(UnsupportedError, match="could no longer write and read"):
         cluster.trial(Retire("a")).play()
+
+
+GATEWAY = """
+import asyncio
+
+async def copy(reader, writer):
+    while data := await reader.read(65536):
+        writer.write(data)
+    writer.close()
+
+async def relay(reader, writer):
+    from_peer, to_peer = await asyncio.open_connection("replica", 6379)
+    await asyncio.gather(copy(reader, to_peer), copy(from_peer, writer))
+
+async def main():
+    await (await asyncio.start_server(relay, port=6379)).serve_forever()
+
+asyncio.run(main())
+"""
+
+
+def test_a_driver_must_see_the_new_nodes_own_copy(compose_file, start):
+    """One spare is a replica. The other passes every request on to one."""
+    server = "redis-server --dir /data --protected-mode no --repl-diskless-sync-delay 0"
+    primary = NODE | {"image": "redis:7-alpine", "command": server}
+    follower = primary | {"command": f"{server} --replicaof primary 6379"}
+    spare = {"profiles": ["spare"]}
+    services = {
+        "primary": primary,
+        "replica": follower,
+        "right": follower | spare,
+        "gateway": NODE | spare | {"command": ["python", "-c", GATEWAY]},
+    }
+    store = {"kind": "redis", "nodes": ["primary", "replica"]}
+    cluster = start(compose_file(services, groups={}, stores={"db": store}), budget_s=30)
+    assert "right had all data within" in cluster.trial(Join("right")).play().why
+    with pytest.raises(InvalidTrial, match="nothing shows whether gateway has got the data"):
+        cluster.trial(Join("gateway", like="replica")).play()
