@@ -112,6 +112,13 @@ def test_each_trial_looks_again(simulated, nodes, limited, change):
         hold(simulated)
 
 
+def test_only_a_node_that_has_left_loses_its_limits():
+    """One that is silent may come back."""
+    full = Inspection({"a": [Limit("maxmemory", 100, 100)]})
+    room = Room(iter([full, Inspection(silent=["a"]), Inspection()]).__next__)
+    assert [bool(room.review()) for _ in range(3)] == [True, True, False]
+
+
 def test_messages_count_too(simulated, monkeypatch):
     """A broker's producers slow down in the same way."""
     broker = Broker(simulated)

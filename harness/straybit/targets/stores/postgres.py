@@ -60,9 +60,9 @@ SELECT slot_name FROM pg_replication_slots WHERE database = current_database()
     AND plugin <> 'pgoutput'
 """
 # An event trigger may add each new table to a publication. The error undoes both.
-_CREATE_UNPUBLISHED = """
+_UNLESS_PUBLISHED = """
 DO $$ BEGIN
-    CREATE TABLE IF NOT EXISTS {table} ({columns});
+    {create};
     IF EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = '{table}'::regclass) THEN
         RAISE 'an event trigger adds each new table to a publication; set another `database`'
             USING ERRCODE = '42P17';
@@ -153,8 +153,11 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
 
     def _create_table(self) -> None:
         columns = 'name text COLLATE "C" PRIMARY KEY, value bytea'
+        sql = f"CREATE TABLE IF NOT EXISTS {self._table} ({columns})"
+        if self.ask("SELECT 1 FROM pg_event_trigger").rows:
+            sql = _UNLESS_PUBLISHED.format(create=sql, table=self._table)
         with suppress(UnmetError):  # another client is creating it, too
-            self.ask(_CREATE_UNPUBLISHED.format(table=self._table, columns=columns))
+            self.ask(sql)
 
     def require_login(self) -> None:
         """See Driver."""

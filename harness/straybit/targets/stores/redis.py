@@ -213,8 +213,8 @@ class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
 
     def find_listeners(self) -> Iterator[Listener]:
         """See Driver. Redis lists the channels that have subscribers, but not the patterns."""
-        _, letters = self.ask("CONFIG", "GET", "notify-keyspace-events")
-        flags = letters.decode().replace("A", "g$h")
+        values = self.ask("CONFIG", "GET", "notify-keyspace-events")[1:]  # a fork may lack it
+        flags = b"".join(values).decode().replace("A", "g$h")
         events = [event for event, letter in _EVENTS.items() if letter in flags]
         if not events or {"K", "E"}.isdisjoint(flags):
             return

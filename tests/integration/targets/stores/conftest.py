@@ -20,10 +20,10 @@ class Driven:
         self.node.run.nodes.append(self.node)
         self.probe = self._new_driver()
         self.said, self.refusals = [], []
-        inspector = StoreInspector(
+        self.inspector = StoreInspector(
             "db", self._ask, memory_limits=lambda _: [], say=self.said.append
         )
-        self.room = Room(inspector.inspect, self.refusals.append)
+        self.room = Room(self.inspector.inspect, self.refusals.append)
 
     def _new_driver(self):
         return self._cleanup.enter_context(closing(self._driver_type(self.node, 10)))

@@ -10,6 +10,8 @@ import servers
 from straybit import RefusedError
 from straybit.backends.clock import LIVE
 from straybit.chaos.workload.stores.room import NoRoomError
+from straybit.targets.compose.evidence import driven_room
+from straybit.targets.stores.driver import ServerError
 
 
 @pytest.fixture
@@ -139,8 +141,23 @@ def test_what_the_login_may_not_see_is_named_once(driven, valkey):
     store = driven(valkey.address, kind="redis")
     assert store.room.review() == store.room.review() == ""
     (sentence,) = store.said
-    assert "may not see whom its writes reach" in sentence
+    assert "cannot see whom its writes reach" in sentence
     assert store.room.spare().limit == "maxmemory on a"
+
+
+def test_an_error_is_a_last_word_only_if_it_lasts(driven, valkey, monkeypatch):
+    """A server may be starting, or may not know the question."""
+    store = driven(valkey.address, kind="redis")
+    monkeypatch.setattr(driven_room, "PATIENCE_S", 0.01)
+
+    def fail():
+        raise ServerError("no such handler")
+
+    monkeypatch.setattr(store.probe, "find_listeners", fail)
+    assert "cannot tell whether that is safe" in store.room.review()
+    store.inspector.await_answers()
+    assert store.room.review() == ""
+    assert store.said == ["In db, straybit cannot see whom its writes reach: no such handler"]
 
 
 def test_a_node_that_has_never_answered_gets_no_write(driven):

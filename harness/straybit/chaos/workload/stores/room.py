@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from straybit.chaos.workload.stores.connection import RefusedError
@@ -26,10 +26,14 @@ class NoRoomError(RefusedError):
 
 @dataclass(frozen=True)
 class Inspection:
-    """The limits of the nodes that have answered, and any `objection` to all writes."""
+    """The limits of the nodes that have answered, and any `objection` to all writes.
+
+    The `silent` nodes keep their last answers.
+    """
 
     limits: Mapping[str, Sequence[Limit]] = field(default_factory=dict)
     objection: str = ""
+    silent: Collection[str] = ()
 
 
 @dataclass(frozen=True)
@@ -62,8 +66,10 @@ class Room:
         """Ask the nodes, at a time without faults. Return why nothing may be written, or ""."""
         inspection = self._inspect()
         with self._lock:
+            allowances = {node: self._allowances.get(node, []) for node in inspection.silent}
             for node, limits in inspection.limits.items():
-                self._allowances[node] = [self._updated(node, limit) for limit in limits]
+                allowances[node] = [self._updated(node, limit) for limit in limits]
+            self._allowances = allowances
             self._objection = inspection.objection or self._find_shortage(
                 writes=MIN_WRITES, size=MIN_WRITES * USUAL_WRITE_BYTES
             )

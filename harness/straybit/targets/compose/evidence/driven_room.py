@@ -6,12 +6,20 @@ import json
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
+from straybit.backends.clock import LIVE
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.chaos.workload.stores.room import Inspection
-from straybit.targets.stores.driver import Driver
+from straybit.targets.stores.driver import Driver, LoginError, ServerError
 from straybit.targets.stores.listeners import Listener
+
+PATIENCE_S = 15.0
+"""How long the nodes may take to tell, for the first time, whether writing is safe."""
+RETRY_INTERVAL_S = 0.5
+
+_LISTENERS = "whom its writes reach"
+_LIMITS = "how much room it has"
 
 T = TypeVar("T")
 _Driver = Driver[Any, Any]
@@ -23,7 +31,7 @@ class StoreInspector:
     """Gives a `Room` its inspections.
 
     `memory_limits` returns those of a node's container.
-    `say` gets a sentence for each thing that the login may not see.
+    `say` gets a sentence for each thing that the servers do not tell.
     """
 
     def __init__(
@@ -38,48 +46,73 @@ class StoreInspector:
         self._ask_all = ask_all
         self._memory_limits = memory_limits
         self._say = say
-        self._denials: dict[str, str] = {}
+        self._unseen: dict[str, OSError] = {}
+        """The questions that have got no full answer."""
         self._objections: dict[str, str] = {}
-        self.has_seen_all = False
+        self._has_seen_all = False
         """Whether all nodes have answered once. From then on, a silent one keeps its answer."""
+        self._has_waited = False
+
+    def await_answers(self) -> None:
+        """Give nodes that are starting some time. After that, an error is their last word."""
+
+        def has_seen_all() -> bool:
+            self.inspect()
+            return self._has_seen_all
+
+        LIVE.wait_until(has_seen_all, PATIENCE_S, every_s=RETRY_INTERVAL_S)
+        self._has_waited = True
 
     def inspect(self) -> Inspection:
         """Ask all nodes at once."""
         limits: dict[str, list[Limit]] = {}
-        known_denials = set(self._denials)
+        objections: dict[str, str] = {}
+        already_unseen = set(self._unseen)
 
         def ask(driver: _Driver) -> None:
             node = driver.node.name
-            listeners = self._collect(driver, driver.find_listeners, "whom its writes reach")
-            self._objections[node] = self._object_to(driver, listeners)
-            if self._objections[node]:
-                return
-            own_limits = self._collect(driver, driver.find_limits, "how much room it has")
-            if driver.keeps_data_in_memory():
-                own_limits += self._memory_limits(node)
-            limits[node] = own_limits
+            objections[node] = self._object_to(driver, self._listeners_of(driver))
+            limits[node] = [] if objections[node] else self._limits_of(driver)
 
         errors = self._ask_all(ask)
-        for subject in sorted(self._denials.keys() - known_denials):
-            self._say(f"In {self._store}, straybit may not see {subject}: {self._denials[subject]}")
-        self.has_seen_all |= not errors
-        objections = [self._objections[node] for node in sorted(self._objections)]
-        for node, error in () if self.has_seen_all else errors.items():
-            objections.append(
+        for question in sorted(self._unseen.keys() - already_unseen):
+            reason = describe_error(self._unseen[question])
+            self._say(f"In {self._store}, straybit cannot see {question}: {reason}")
+        self._objections = {node: self._objections.get(node, "") for node in errors} | objections
+        reasons = [self._objections[node] for node in sorted(self._objections)]
+        if not errors:
+            self._has_seen_all = True
+        elif not self._has_seen_all:
+            node = min(errors)
+            reasons.append(
                 f"straybit writes nothing to {self._store}, because it cannot tell whether that "
-                f"is safe on {node}: {describe_error(error)}"
+                f"is safe on {node}: {describe_error(errors[node])}"
             )
-        return Inspection(limits, next(filter(None, objections), ""))
+        return Inspection(limits, next(filter(None, reasons), ""), silent=errors.keys())
 
-    def _collect(self, driver: _Driver, find: Callable[[], Iterable[T]], subject: str) -> list[T]:
-        """Return what the driver has found before any denial. Raises all other errors."""
+    def _listeners_of(self, driver: _Driver) -> list[Listener]:
+        """A server may log each denial, or take seconds for it."""
+        if isinstance(self._unseen.get(_LISTENERS), LoginError):
+            return []
+        return self._collect(driver, driver.find_listeners, _LISTENERS)
+
+    def _limits_of(self, driver: _Driver) -> list[Limit]:
+        limits = self._collect(driver, driver.find_limits, _LIMITS)
+        if driver.keeps_data_in_memory():
+            limits += self._memory_limits(driver.node.name)
+        return limits
+
+    def _collect(self, driver: _Driver, find: Callable[[], Iterable[T]], question: str) -> list[T]:
+        """Return what the driver has found before the server refused to tell more."""
         found: list[T] = []
         try:
             for item in find():
-                found.append(item)  # an error keeps the earlier ones
-        except RefusedError as error:
+                found.append(item)
+        except (RefusedError, ServerError) as error:
+            if not (isinstance(error, RefusedError) or self._has_waited):
+                raise
             driver.require_login()  # a node that is down refuses, too
-            self._denials.setdefault(subject, describe_error(error))
+            self._unseen.setdefault(question, error)
         return found
 
     def _object_to(self, driver: _Driver, listeners: Iterable[Listener]) -> str:

@@ -42,8 +42,6 @@ from straybit.targets.stores.settings import SECRETS, StoreSettings
 
 PROBE_TIMEOUT_S = 3.0
 """The time limit of a question about a node."""
-INSPECTION_TIMEOUT_S = 15.0
-"""How long the nodes may take to tell, for the first time, whether writing is safe."""
 
 _Driver = Driver[Any, Any]
 
@@ -184,15 +182,8 @@ class DrivenStore:
 
     def why_unsafe(self) -> str:
         """Return why nothing may be written, or an empty string. Call it before the first write."""
-        objection = ""
-
-        def is_decided() -> bool:
-            nonlocal objection
-            objection = self._room.review()
-            return self._inspector.has_seen_all
-
-        LIVE.wait_until(is_decided, INSPECTION_TIMEOUT_S, every_s=0.5)
-        return objection
+        self._inspector.await_answers()
+        return self._room.review()
 
     def has_leader(self) -> bool:
         """Return False if several nodes are all equal, as under Galera."""
