@@ -123,7 +123,7 @@ def run(
             (folder / "snippet.py").write_text(code)
             output = call("python snippet.py", folder, exit_code=block.exit_code)
         elif block.language == "text":
-            _compare(code, output)
+            compare(code, output)
         else:
             _check_data(block.language, code)
 
@@ -187,7 +187,7 @@ def _call_bash(command: str, folder: Path, variables: dict[str, str]) -> tuple[i
     return done.returncode, done.stdout
 
 
-def _compare(page: str, output: str) -> None:
+def compare(page: str, output: str) -> None:
     """Every line of the page was printed, in this order."""
     left = iter(output.splitlines())
     for line in page.splitlines():
