@@ -23,7 +23,7 @@ FAILOVER = KnownHarm((MISSING, OVERWRITE_LOST, DELETE_LOST))
 """Replication is asynchronous, so a new leader lacks the last writes of the old one."""
 KNOWN_HARM = {
     "sentinel": FAILOVER,
-    "patroni": FAILOVER,
+    "patroni": KnownHarm(tuple(f"postgres: {line}" for line in FAILOVER.lines)),  # not its etcd
     "valkey-cluster": FAILOVER,
     "opensearch": KnownHarm((OVERWRITE_LOST, DELETE_LOST)),  # see docs/reference/drivers.md
     # These two lose only keys that are written again; see docs/results/storms.md.

@@ -25,6 +25,7 @@ def failed_storm(reason, faults=(KILL,)):
     [
         ("etcd", SuiteTest(id="storm", status="passed")),
         ("sentinel", failed_storm(f"{MISSING}\n{OVERWRITE}")),
+        ("patroni", failed_storm(f"postgres: {MISSING}")),
         ("minio", failed_storm(OVERWRITE)),
         ("garage", failed_storm(OVERWRITE, faults=())),
     ],
@@ -38,6 +39,7 @@ def test_a_pass_and_known_harm_are_accepted(store, test):
     ("store", "test", "unknown"),
     [
         ("etcd", failed_storm(MISSING), MISSING),
+        ("patroni", failed_storm(f"etcd: {MISSING}"), f"etcd: {MISSING}"),
         ("garage", failed_storm(MISSING), MISSING),
         ("sentinel", failed_storm(LATE), LATE),
         ("sentinel", failed_storm(f"{MISSING}\na exited"), "a exited"),

@@ -10,6 +10,7 @@ from straybit.chaos.history.operations import Status, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.s3_clients import Reply, S3Request, S3Route
 from straybit.chaos.workload.tap import MAX_UNANSWERED, ClientTap, not_the_tests_own
+from straybit.chaos.workload.traffic import describe_reply
 
 from ..conftest import receipt_of
 from ..histories import flip_period
@@ -138,3 +139,30 @@ def test_a_write_is_refused_only_if_it_had_no_effect(reply, status):
     send(requests, PUT, reply)
     assert requests.log.operations()[-1].status is status
     assert bool(send(requests, GET, RIGHT).wrong) == (status is Status.REFUSED)
+
+
+@pytest.mark.parametrize(
+    ("reply", "error"),
+    [
+        (Reply(False, 503, "SlowDown"), "503 SlowDown"),
+        (Reply(False, 0, "IncompleteReadError"), "the reply was cut short"),
+        (Reply(False, 0, "ReadTimeoutError"), ""),
+    ],
+)
+def test_a_request_that_was_not_served_keeps_the_servers_error(reply, error):
+    """Only one without an error is said to have got no answer."""
+    answer = send(new_tap(), PUT, reply)
+    assert (answer.lost, answer.error) == (True, error)
+
+
+@pytest.mark.parametrize(
+    ("reply", "is_silent"),
+    [
+        (Reply(False, 0, "ReadTimeoutError"), True),
+        (Reply(False, 0, "IncompleteReadError"), False),
+        (Reply(False, 0, "ResponseParserError", noticed_by="client:parse"), False),
+    ],
+)
+def test_a_probe_tells_a_broken_reply_from_none(reply, is_silent):
+    """None of these has a status."""
+    assert describe_reply(reply).startswith("no reply") == is_silent
