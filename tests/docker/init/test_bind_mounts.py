@@ -90,3 +90,20 @@ def test_a_running_store_in_a_folder_costs_only_its_own_tests(project, text):
     assert_verdicts(verdicts, {f"{ROT}_in_cache": "skipped", f"{ROT}_in_db": "passed"}, output)
     assert "After `docker compose down`, straybit starts it on a copy" in output
     assert project.run(started_at) == before
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+def test_data_is_only_said_to_be_left_if_it_outlives_the_run(project, is_running):
+    """A writable file with settings keeps none of it."""
+    (project.folder / "redis.conf").write_text("protected-mode no\n")
+    node = {
+        "image": "redis:7-alpine",
+        "command": "redis-server /redis.conf",
+        "volumes": ["./redis.conf:/redis.conf"],
+    }
+    project.write({"db": node}, **{"x-straybit": {"stores": {"db": {"kind": "redis"}}}})
+    (project.folder / "test_it.py").write_text("def test_it(cluster): assert False")
+    if is_running:
+        project.run("docker compose up --detach")
+    output = project.run("pytest --straybit-target=compose.yaml", exit_codes=[1])
+    assert ("is left" in output) == is_running

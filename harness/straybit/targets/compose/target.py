@@ -26,6 +26,7 @@ from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.evidence.first_try import check_text, try_description
 from straybit.targets.compose.host import ComposeHost
@@ -102,12 +103,12 @@ def start_compose(
                 system.learn()
                 return system
 
-            with _own_data(host) as removal:
+            with _own_data(host, session.disks) as removal:
                 session.services.list_processes()  # some stores get longer to start
                 try_description(host, skips_blanks=skips_blanks)
                 for store in host.driven:
                     store.is_temporary = session.disks.are_temporary
-                    removal.callback(_remove_keys, host, store)
+                    removal.callback(_remove_keys, host, store, session.disks)
                 system = session.repeat_if_excused(learn)
                 session.services.list_processes()
                 if target.traffic is None:
@@ -125,7 +126,7 @@ def start_compose(
 
 
 @contextmanager
-def _own_data(host: ComposeHost) -> Iterator[ExitStack]:
+def _own_data(host: ComposeHost, disks: ClusterDisks) -> Iterator[ExitStack]:
     """Add the application's S3 endpoints and stores to `host`. The stack removes our data."""
     with ExitStack() as clients, ExitStack() as removal:
         endpoints = clients.enter_context(closing(host.s3_endpoints))
@@ -134,17 +135,17 @@ def _own_data(host: ComposeHost) -> Iterator[ExitStack]:
         for name, settings in host.services.hints.stores.items():
             store = DrivenStore(host.services, name, settings)
             host.driven.append(clients.enter_context(closing(store)))
-        removal.callback(_remove_bucket, host)
+        removal.callback(_remove_bucket, host, disks)
         yield removal
 
 
-def _remove_bucket(host: ComposeHost) -> None:
+def _remove_bucket(host: ComposeHost, disks: ClusterDisks) -> None:
     if host.s3_endpoints.by_service:
         _revive(host)
-    remove_bucket(host.s3_endpoints, announce)
+    remove_bucket(host.s3_endpoints, announce, disks.outlives_run)
 
 
-def _remove_keys(host: ComposeHost, store: DrivenStore) -> None:
+def _remove_keys(host: ComposeHost, store: DrivenStore, disks: ClusterDisks) -> None:
     left = ""
 
     def is_done() -> bool:
@@ -155,7 +156,8 @@ def _remove_keys(host: ComposeHost, store: DrivenStore) -> None:
     if not store.is_kept:
         _revive(host)
     LIVE.wait_until(is_done, REMOVAL_TIMEOUT_S, every_s=1.0)
-    announce(left)
+    if left and disks.outlives_run(*store.containers):
+        announce(left)
 
 
 def _revive(host: ComposeHost) -> None:

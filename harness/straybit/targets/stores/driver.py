@@ -170,10 +170,11 @@ class Driver(Connection, Generic[S, C]):
         if refusal := self._as_refusal(error):
             return refusal
         self._disconnect()
+        if self._is_answer(error):
+            return ServerError(self._explain(error))
         if time.monotonic() - began >= self.timeout_s:
             return TimeoutError(f"no reply within {self.timeout_s:g} s")
-        kind = ServerError if self._is_answer(error) else OSError
-        return kind(self._explain(error))
+        return OSError(self._explain(error))
 
     def _wherever(self, send: Callable[[Self], T]) -> T:
         """Send a request here, or else to the node that this one names."""

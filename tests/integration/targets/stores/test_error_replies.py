@@ -1,10 +1,13 @@
 """A driver tells a server that answers with an error from one that does not answer."""
 
+import math
+
 import pytest
 import servers
 
 from straybit.targets.compose.evidence.login_errors import explain_login
 from straybit.targets.stores.catalog import KINDS, usual_kind
+from straybit.targets.stores.http import StatusError
 
 
 def explain(driver):
@@ -27,6 +30,13 @@ def test_redis_answers_that_its_primary_is_down(driven, valkey):
     message = explain(driven(valkey.address, kind="redis").probe)
     assert message.startswith("a answers with an error: ")
     assert "Link with MASTER is down" in message
+
+
+def test_a_late_error_is_quoted(driven):
+    """It is no timeout, even if it has used up the time."""
+    driver = driven(("127.0.0.1", servers.free_port()), kind="etcd").probe
+    error = driver._translate(StatusError(503, "no leader"), began=-math.inf)
+    assert str(error) == "no leader"
 
 
 @pytest.mark.fetched

@@ -87,6 +87,8 @@ class Application(ContainerGroup):
     def compose(self, *arguments: str, added: str = "") -> ComposeCall:
         """Build a `docker compose` command. `added` is the content of an override file."""
         options = tuple(self._options)
+        if not options and (self.adjustments or added):  # an override would replace the defaults
+            options = tuple(f"--file={file}" for file in self._files_read)
         return ComposeCall(
             arguments,
             options=options,

@@ -47,9 +47,7 @@ def endpoint_of(services: ComposeServices, service: str, hint: S3Hint) -> S3Endp
 
 
 def remove_bucket(
-    endpoints: S3Endpoints,
-    say: Callable[[str], None],
-    outlives_run: Callable[..., bool] = lambda *_: True,
+    endpoints: S3Endpoints, say: Callable[[str], None], outlives_run: Callable[..., bool]
 ) -> None:
     """Remove straybit's bucket, or say that it is left. See `ClusterDisks.outlives_run`."""
     if not endpoints.by_service:

@@ -20,6 +20,7 @@ from straybit.chaos.workload.values import value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.references import LoginSource, resolve
 from straybit.targets.compose.description.stores import parse_store
+from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.known.facts import KnownStore, RoleMatch, has_process
 from straybit.targets.compose.node_names import container_of
@@ -47,8 +48,14 @@ class DriverTryout:
     """Tries drivers on sets of services. Closing it removes all that they have written."""
 
     def __init__(
-        self, services: ComposeServices, matches: Mapping[str, RoleMatch], say: Say
+        self,
+        services: ComposeServices,
+        matches: Mapping[str, RoleMatch],
+        say: Say,
+        *,
+        disks: ClusterDisks,
     ) -> None:
+        self._disks = disks
         self._services = services
         self._matches = matches
         self._say = say
@@ -109,7 +116,7 @@ class DriverTryout:
         return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
     def _remove_data(self, driven: DrivenStore) -> None:
-        if left := driven.remove_data():
+        if (left := driven.remove_data()) and self._disks.outlives_run(*driven.containers):
             self._say(left)
 
     # -- settings ----------------------------------------------------------------------------------

@@ -90,7 +90,7 @@ class _Watch:
         say("Looking for programs that straybit knows.")
         await_first_start(services.application, say)  # a script may only now have begun a server
         self._matches: dict[str, RoleMatch] = {}
-        self._drivers = DriverTryout(services, self._matches, say)
+        self._drivers = DriverTryout(services, self._matches, say, disks=session.disks)
         self._disks.consult(calls=host.calls, save_points=self._drivers.save_points)
         self._drafts_stores = not (hints.stores or is_described)
 

@@ -59,6 +59,14 @@ def file(tmp_path, monkeypatch):
     return tmp_path / "compose.yaml"
 
 
+def test_an_override_does_not_replace_the_default_file(file):
+    """Compose looks for that only as long as no file is named."""
+    application = Application(engine_with())
+    assert application.compose("up").options == ()
+    (option,) = application.compose("up", added="{}").options
+    assert file.samefile(option.removeprefix("--file="))
+
+
 def test_null_counts_as_no_ports_and_no_mounts(file):
     """Docker Desktop answers so for a container that publishes nothing."""
     application = Application(engine_with(service("shop", "queue", file), container("other", {})))
