@@ -50,7 +50,7 @@ async def find_subscribers(
     if "data" not in reply:
         raise RefusedError(f"the server lists no connections: {reply.get('error')}")
     names = [one.get("name") or one["ip"] for one in reply["data"].get("connections") or ()]
-    remedy = "Narrow its subscription to `*` or `>`, or log in to another account"
+    remedy = "Narrow the wildcard that it subscribes to, or log in to another account"
     return [
         Listener(name, f"the client {name} would get straybit's messages", remedy) for name in names
     ]

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from straybit.chaos.workload.stores.limits import Limit, Unit
+from straybit.targets.stores.driver import ServerError
 from straybit.targets.stores.node import StoreNode
 
 COMMAND_TIMEOUT_S = 10.0
@@ -175,7 +176,7 @@ def _evaluate(node: StoreNode[Any], body: str) -> list[str]:
         end."""
     kind, text = _run(node, " ".join(expression.split())).groups()
     if kind == "problem":
-        raise OSError(text.strip().replace("_", " "))
+        raise ServerError(text.strip().replace("_", " "))
     return [field.strip() for field in text.split(",")]
 
 
