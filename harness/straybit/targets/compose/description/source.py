@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-import yaml
+from ruamel.yaml import YAML
+from ruamel.yaml.error import YAMLError
+from ruamel.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 
 from straybit.targets.compose.description.files import read_text
 
@@ -45,12 +48,13 @@ class Source:
     """Some files, of which a later one overrides the earlier ones. Invalid files are ignored."""
 
     def __init__(self, files: Sequence[Path]) -> None:
-        self._documents: list[tuple[Path, str, yaml.Node]] = []
+        self._documents: list[tuple[Path, str, Node]] = []
         for file in files:
-            text = read_text(file).replace("\t", " ")  # PyYAML allows fewer tabs than compose
+            text = read_text(file).replace("\t", " ")  # the library allows fewer tabs than compose
             try:
-                roots = list(yaml.compose_all(text, yaml.BaseLoader))
-            except yaml.YAMLError:
+                with warnings.catch_warnings(action="ignore"):  # such as of a reused anchor
+                    roots = list(YAML(typ="base", pure=True).compose_all(text))
+            except YAMLError:
                 continue
             self._documents += [(file, text, root) for root in roots]
 
@@ -58,10 +62,7 @@ class Source:
         """Return the entry at these keys. The key of an item in a list is its own text."""
         for file, text, root in reversed(self._documents):
             if nodes := _descend(root, path):
-                key, value = nodes
-                is_scalar = isinstance(value, yaml.ScalarNode)
-                line = (value if is_scalar else key).start_mark.line + 1
-                return Entry(file, line, _as_scalar(value, text) if is_scalar else None)
+                return _as_entry(file, text, *nodes)
         return None
 
     def find_nearest(self, path: Sequence[str]) -> Entry | None:
@@ -70,7 +71,7 @@ class Source:
         return next(filter(None, entries), None)
 
 
-def _descend(root: yaml.Node, path: Sequence[str]) -> tuple[yaml.Node, yaml.Node] | None:
+def _descend(root: Node, path: Sequence[str]) -> tuple[Node, Node] | None:
     entry = root, root
     for name in path:
         matches = [(key, value) for key, value in _children(entry[1]) if key.value == name]
@@ -80,23 +81,29 @@ def _descend(root: yaml.Node, path: Sequence[str]) -> tuple[yaml.Node, yaml.Node
     return entry
 
 
-def _children(node: yaml.Node) -> Iterator[tuple[yaml.Node, yaml.Node]]:
+def _children(node: Node) -> Iterator[tuple[Node, Node]]:
     """Yield keys and values. A mapping's own come before those that it merges."""
-    if isinstance(node, yaml.SequenceNode):
+    if isinstance(node, SequenceNode):
         yield from ((item, item) for item in node.value)
-    elif isinstance(node, yaml.MappingNode):
+    elif isinstance(node, MappingNode):
         yield from node.value
         for key, value in node.value:
             if key.value == _MERGE_KEY:
-                for merged in value.value if isinstance(value, yaml.SequenceNode) else [value]:
+                for merged in value.value if isinstance(value, SequenceNode) else [value]:
                     yield from _children(merged)
 
 
-def _as_scalar(node: yaml.Node, text: str) -> Scalar:
-    start, end = node.start_mark.index, node.end_mark.index
-    return Scalar(
-        text=node.value,
+def _as_entry(file: Path, text: str, key: Node, value: Node) -> Entry:
+    if not isinstance(value, ScalarNode):
+        return Entry(file, key.start_mark.line + 1, None)
+    line, start, end = value.start_mark.line, value.start_mark.index, value.end_mark.index
+    if start == end:  # the library places a missing value at whatever follows
+        line = key.start_mark.line
+        start = end = text.find(":", key.end_mark.index) + 1
+    scalar = Scalar(
+        text=value.value,
         spelling=text[start:end],
-        is_quoted=bool(getattr(node, "style", None)),
+        is_quoted=bool(value.style),
         rest_of_line=text[end:].partition("\n")[0],
     )
+    return Entry(file, line + 1, scalar)
