@@ -29,7 +29,7 @@ def test_the_declared_dependencies_are_the_imported_ones():
     """
     providers = packages_distributions()
     required = imported_packages() - NOT_REQUIRED.keys()
-    imported = {providers[name][0].lower().replace("_", "-") for name in required}
+    imported = {re.sub("[_.]", "-", providers[name][0].lower()) for name in required}
     declared = {requirement.partition(">=")[0] for requirement in REQUIREMENTS}
     assert imported == declared - NOT_IMPORTED.keys()
 

@@ -31,6 +31,8 @@ from straybit.journal.records import (
     Sample,
     Trial,
 )
+from straybit.quoting import gate
+from straybit.quoting.patterns import is_secret_name
 
 STARTED = RunStarted(
     straybit="0.1.0",
@@ -239,7 +241,8 @@ def test_many_threads_write_whole_lines(path):
     ]
 
 
-TEXT = st.text(UNICODE)
+# Secrets are masked on purpose, and Hypothesis draws their names from the source.
+TEXT = st.text(UNICODE).filter(lambda text: not is_secret_name(text) and gate.mask(text) == text)
 
 
 @settings(
