@@ -1,5 +1,5 @@
 # Three RabbitMQ nodes, with a quorum queue on all of them.
-x-straybit-for: ../../tests/docker/init/clusters/rabbitmq.yaml
+x-straybit-for: ../../tests/stores/rabbitmq/rabbitmq.yaml
 x-straybit:
   stores:
     rabbitmq:

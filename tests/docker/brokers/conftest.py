@@ -1,3 +1,3 @@
-"""Brokers are tested in the same kind of project as other stores."""
+"""These tests run `straybit init` and pytest in a project of their own."""
 
-from ..init.conftest import project  # noqa: F401 - a fixture
+from user_project import project  # noqa: F401 - a fixture

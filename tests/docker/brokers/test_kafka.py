@@ -6,10 +6,7 @@ import sys
 import pytest
 import trustme
 from cryptography.hazmat.primitives import serialization
-
-from straybit.report.write import load_result
-
-from ..init.drafting import (
+from drafting import (
     FAILOVER,
     KILL,
     POWER,
@@ -19,6 +16,8 @@ from ..init.drafting import (
     run_suite,
     with_images,
 )
+
+from straybit.report.write import load_result
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 

@@ -3,10 +3,7 @@
 import re
 
 import pytest
-
-from straybit.report.write import load_result
-
-from ..init.drafting import (
+from drafting import (
     KILL,
     POWER,
     STORM,
@@ -18,6 +15,8 @@ from ..init.drafting import (
     with_images,
     write_certificates,
 )
+
+from straybit.report.write import load_result
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
 

@@ -4,8 +4,7 @@ import re
 import shutil
 
 import pytest
-
-from ..init.drafting import ROOT
+from drafting import ROOT
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 

@@ -4,8 +4,7 @@ import re
 import sys
 
 import pytest
-
-from ..init.drafting import (
+from drafting import (
     KILL,
     POWER,
     ROOT,

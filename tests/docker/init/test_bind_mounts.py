@@ -1,10 +1,10 @@
 """Stores whose data is in the user's folders get the tests of disks, and those folders no harm."""
 
 import re
+from pathlib import Path
 
 import pytest
-
-from .drafting import KILL, MIXED, PASSWORD, POWER, ROT, assert_verdicts, prepare, run_suite
+from drafting import KILL, MIXED, PASSWORD, POWER, ROT, assert_verdicts, run_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -37,7 +37,7 @@ def text(project):
     for name, content in files.items():
         (project.folder / name).parent.mkdir(parents=True, exist_ok=True)
         (project.folder / name).write_text(content)
-    return prepare(project, "application")
+    return Path(__file__).with_name("application.yaml").read_text()
 
 
 def contents_of(folder):

@@ -4,14 +4,13 @@ import shlex
 from base64 import b64encode
 
 import pytest
+from drafting import PASSWORD, draft_suite
 
 from straybit import Compose, Kill, RefusedError
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.workload.stores.connection import Kind, UnmetError
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
-
-from .drafting import PASSWORD, draft_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 

@@ -1,8 +1,7 @@
 """With a driver, an unsafe setting loses writes, and its safe twin does not."""
 
 import pytest
-
-from .drafting import assert_verdicts, prepare, run_suite
+from drafting import assert_verdicts, prepare, run_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 

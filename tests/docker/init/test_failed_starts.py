@@ -3,8 +3,7 @@
 import re
 
 import pytest
-
-from .drafting import KILL, assert_verdicts, run_suite
+from drafting import KILL, assert_verdicts, run_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 

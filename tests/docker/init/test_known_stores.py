@@ -8,11 +8,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from known_harm import find_unknown_harm
-
-from straybit.report.write import load_result
-
-from .drafting import (
+from drafting import (
     COORDINATOR,
     COPY,
     CUT,
@@ -30,6 +26,9 @@ from .drafting import (
     draft_suite,
     run_suite,
 )
+from known_harm import find_unknown_harm
+
+from straybit.report.write import load_result
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 

@@ -7,6 +7,7 @@ from contextlib import closing
 
 import pymongo
 import pytest
+from drafting import prepare
 
 from straybit import Compose, InvalidTrial, Kill
 from straybit.backends.clock import LIVE
@@ -16,7 +17,6 @@ from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 from straybit.targets.stores.kafka import GroupMember
 
-from .drafting import prepare
 from .test_search import CURL, PATIENTLY, put
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]

@@ -1,14 +1,13 @@
 """Imitations of what the public images do, and our stand-ins do not."""
 
 import pytest
+from drafting import KILL, PASSWORD, assert_verdicts, run_suite
 
 from straybit import Compose, InvalidTrial, PowerLoss
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.cluster import with_workload
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
-
-from .drafting import KILL, PASSWORD, assert_verdicts, run_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 

@@ -7,8 +7,7 @@ import re
 import shutil
 
 import pytest
-
-from .drafting import (
+from drafting import (
     COORDINATOR,
     FAILOVER,
     KILL,

@@ -1,8 +1,7 @@
 """A client reaches a node by its name, on a network without any published port."""
 
 import pytest
-
-from .drafting import prepare
+from drafting import prepare
 
 pytestmark = pytest.mark.docker
 

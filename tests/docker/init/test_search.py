@@ -5,12 +5,12 @@ import re
 import shlex
 
 import pytest
+from drafting import FAILOVER, PASSWORD, POWER, WRITE, prepare, run_suite, with_images
 
 from straybit import Compose
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 
-from .drafting import FAILOVER, PASSWORD, POWER, WRITE, prepare, run_suite, with_images
 from .test_drivers import VALUE, assert_conditions
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]

@@ -1,3 +1,3 @@
-"""Maintenance is tested in the same kind of project as the drafted suites."""
+"""These tests run `straybit init` and pytest in a project of their own."""
 
-from ..init.conftest import project  # noqa: F401 - a fixture
+from user_project import project  # noqa: F401 - a fixture

@@ -1,8 +1,7 @@
 """`outrun_log` forces a full copy in real stores, or says why it cannot."""
 
 import pytest
-
-from ..init.drafting import COPY, assert_verdicts, draft_suite, prepare, run_suite, with_images
+from drafting import COPY, assert_verdicts, draft_suite, prepare, run_suite, with_images
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
 

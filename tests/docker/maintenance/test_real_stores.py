@@ -1,8 +1,7 @@
 """Upgrades and changes of members on real stores, with the description that `init` drafts."""
 
 import pytest
-
-from ..init.drafting import ROLL, assert_verdicts, prepare, run_suite, with_images
+from drafting import ROLL, assert_verdicts, prepare, run_suite, with_images
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
 

@@ -23,7 +23,7 @@ def known_store(docker_engine, tmp_path):
 
     def write(name, description, ports=()):
         subprocess.run([ROOT / ".ci" / "store-image", name], check=True)
-        source = ROOT / "tests" / "docker" / "init" / "clusters" / f"{name}.yaml"
+        source = ROOT / "tests" / "stores" / name / f"{name}.yaml"
         command = ["docker", "compose", "--file", source, "config", "--format=json"]
         model = json.loads(subprocess.check_output(command))
         no_way_out = {"com.docker.network.bridge.enable_ip_masquerade": "false"}

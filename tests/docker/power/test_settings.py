@@ -56,7 +56,7 @@ def postgres(compose_file):
 def etcd(compose_file):
     def write(is_safe):
         subprocess.run([ROOT / ".ci/store-image", "etcd"], check=True)
-        file = str(ROOT / "tests/docker/init/clusters/etcd.yaml")
+        file = str(ROOT / "tests/stores/etcd/etcd.yaml")
         setting = {"environment": {"ETCD_UNSAFE_NO_FSYNC": str(not is_safe)}}
         return compose_file(
             {name: {"extends": {"file": file, "service": name}, **setting} for name in "abc"},
@@ -122,7 +122,7 @@ def test_a_setting_shows_three_times_in_a_row(request, start, store, is_safe):
 def test_minio_fills_an_emptied_disk_again(start, tmp_path):
     """Reads succeed all the time, so only the files show that."""
     subprocess.run([ROOT / ".ci/store-image", "minio"], check=True)
-    services = (ROOT / "tests/docker/init/clusters/minio.yaml").read_text()
+    services = (ROOT / "tests/stores/minio/minio.yaml").read_text()
     file = tmp_path / "compose.yaml"
     file.write_text(
         services + "x-straybit: {s3: {nginx: {access_key: shop, secret_key: tulip-7Hq2}}}"

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import trustme
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[2]
+STORES = ROOT / "tests" / "stores"
 PASSWORD = "tulip-7Hq2"
 
 MD5 = "test_md5_rejects_a_changed_upload"
@@ -45,8 +46,13 @@ def prepare(project, store):
         return services.replace("us-east-1", "garage")  # the region of its manual
     if store == "etcd-tls":
         write_certificates(project.folder / "tls")
-    text = (Path(__file__).with_name("clusters") / f"{store}.yaml").read_text()
-    return with_images(text)
+    return with_images(compose_file_of(store).read_text())
+
+
+def compose_file_of(store):
+    """Return the file with this name in any store's folder."""
+    (file,) = STORES.glob(f"*/{store}.yaml")
+    return file
 
 
 def with_images(text):
