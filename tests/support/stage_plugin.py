@@ -3,15 +3,15 @@
 import os
 
 import pytest
-from stages import ROOT, Stages, kind_of
+from stages import ROOT, Stages, kinds_of
 
 STAGES = Stages.load()
 NO_SKIPS = "STRAYBIT_NO_SKIPS"
 """Set by .ci/run: a test of a stage fails instead of being skipped."""
 
 
-def kind_of_item(item):
-    return kind_of({marker.name for marker in item.iter_markers()})
+def kinds_of_item(item):
+    return kinds_of({marker.name for marker in item.iter_markers()})
 
 
 def pytest_addoption(parser):
@@ -34,7 +34,7 @@ def pytest_collection_modifyitems(config, items):
         return
     selected, deselected = [], []
     for item in items:
-        claim = STAGES.claim(item.nodeid, kind_of_item(item))
+        claim = STAGES.claim(item.nodeid, kinds_of_item(item))
         is_selected = claim is not None and claim[0] == name
         (selected if is_selected else deselected).append(item)
     config.hook.pytest_deselected(items=deselected)

@@ -17,11 +17,15 @@ from pathlib import Path, PurePosixPath
 ROOT = Path(__file__).parents[2]
 MARKED_KINDS = ("docker", "fetched", "alone", "proof", "slow")
 """A test with several of these markers is of the first kind."""
+STORE_TESTS = "tests/stores/"
 
 
-def kind_of(markers: Collection[str]) -> str:
-    """Return the kind of a test with these markers, which says what it needs."""
-    return next((kind for kind in MARKED_KINDS if kind in markers), "quick")
+def kinds_of(markers: Collection[str]) -> list[str]:
+    """Return the kinds of a test with these markers, which say what it needs."""
+    kind = next((kind for kind in MARKED_KINDS if kind in markers), "quick")
+    if kind == "fetched" and "slow" in markers:
+        return [kind, "fetched and slow"]
+    return [kind]
 
 
 @dataclass(frozen=True)
@@ -38,32 +42,69 @@ class Stage:
 
 
 @dataclass(frozen=True)
+class Stores:
+    """The stores that have a folder of tests. tests/stages.toml explains the other fields."""
+
+    names: Sequence[str]
+    kinds: Sequence[str]
+    sources: Sequence[str]
+    shared_with: Mapping[str, Sequence[str]]
+
+    def stages(self) -> list[Stage]:
+        return [
+            Stage(f"store-{name}", self.kinds, [f"{STORE_TESTS}{name}/"]) for name in self.names
+        ]
+
+    def affected_by(self, path: str) -> list[str]:
+        """Return the stores that a file belongs to. A file that all of them share has none."""
+        for folder in (STORE_TESTS, *self.sources):
+            if path.startswith(folder):
+                owner = self._owner(path.removeprefix(folder))
+                users = [owner, *self.shared_with.get(owner, ())]
+                return [name for name in self.names if name in users]
+        return []
+
+    def _owner(self, path: str) -> str:
+        """Return NAME for `NAME/...`, `NAME.*` and `NAME_*`."""
+        folder, is_in_folder, _ = path.partition("/")
+        return folder if is_in_folder else PurePosixPath(path).stem.partition("_")[0]
+
+
+def find_stores(root: Path) -> list[str]:
+    """A folder without tests does not count: git leaves one behind if it has bytecode."""
+    folders = {file.parent.name for file in (root / STORE_TESTS).glob("*/test_*.py")}
+    return sorted(name for name in folders if not name.startswith("_"))
+
+
+@dataclass(frozen=True)
 class Stages:
     """`affects` has patterns of stage names for beginnings of paths."""
 
     by_name: Mapping[str, Stage]
+    stores: Stores
     affects: Mapping[str, Sequence[str]]
-    affected_by_anything: Sequence[str] = ()
+    affected_by_anything: Sequence[str]
 
     @classmethod
-    def parse(cls, text: str) -> Stages:
-        table = tomllib.loads(text)
+    def load(cls, root: Path = ROOT) -> Stages:
+        table = tomllib.loads((root / "tests" / "stages.toml").read_text())
+        stores = Stores(find_stores(root), **table["stores"])
         by_name = {}
         for name, fields in table["stages"].items():
             tests = [f"tests/{entry}" for entry in fields.get("tests", ())]
             by_name[name] = Stage(name, fields.get("kinds", ()), tests)
-        return cls(by_name, table["affects"], table["affected_by_anything"])
+        for stage in stores.stages():
+            if stage.name in by_name:
+                raise ValueError(f"Remove {stage.name} from tests/stages.toml: it has a folder.")
+            by_name[stage.name] = stage
+        return cls(by_name, stores, table["affects"], table["affected_by_anything"])
 
-    @classmethod
-    def load(cls) -> Stages:
-        return cls.parse((ROOT / "tests" / "stages.toml").read_text())
-
-    def claim(self, test_id: str, kind: str) -> tuple[str, str] | None:
+    def claim(self, test_id: str, kinds: Collection[str]) -> tuple[str, str] | None:
         """Return the stage of a test, and the entry that decides: the longest that matches."""
         claims = [
             (stage.name, entry)
             for stage in self.by_name.values()
-            if kind in stage.kinds
+            if any(kind in stage.kinds for kind in kinds)
             for entry in stage.tests
             if test_id.startswith(entry)
         ]
@@ -81,13 +122,18 @@ class Stages:
         return [name for name in self.by_name if name in names]
 
     def _affected_by_file(self, path: str) -> set[str]:
+        if stores := self.stores.affected_by(path):
+            return self._with_tests_in([f"{STORE_TESTS}{store}/" for store in stores])
         entries = [entry for entry in self.affects if path.startswith(entry)]
         listed = self.named(self.affects[max(entries, key=len)]) if entries else set()
-        scope = _scope_of_test_file(path)
-        owners = {name for name, stage in self.by_name.items() if stage.may_have_tests_in(scope)}
+        owners = self._with_tests_in([_scope_of_test_file(path)])
         if entries or owners:
             return listed | owners
         return set(self.by_name)
+
+    def _with_tests_in(self, paths: Collection[str]) -> set[str]:
+        stages = self.by_name.values()
+        return {stage.name for stage in stages if any(map(stage.may_have_tests_in, paths))}
 
 
 def _scope_of_test_file(path: str) -> str:
@@ -116,7 +162,7 @@ def changed_since(commit: str) -> list[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(
-        description="Print names of stages, or the kinds of test in one."
+        description="Print names of stages, or the first kind of test in one."
     )
     question = parser.add_mutually_exclusive_group()
     question.add_argument("--touched", metavar="COMMIT", help="only those that changes can affect")
@@ -125,7 +171,7 @@ def main() -> None:
 
     stages = Stages.load()
     if arguments.kinds is not None:
-        lines = list(stages.by_name[arguments.kinds].kinds)
+        lines = list(stages.by_name[arguments.kinds].kinds[:1])
     elif arguments.touched is not None:
         lines = stages.affected_by(changed_since(arguments.touched))
     else:

@@ -36,6 +36,8 @@ class Checkout:
         shutil.copytree(ROOT / ".ci", folder / ".ci")
         for name in (".gitignore", "tests/stages.toml", "tests/support/stages.py"):
             self.write(name, (ROOT / name).read_text())
+        for store in STAGES.stores.names:
+            self.write(f"tests/stores/{store}/test_live.py")
         for name in STAND_INS:
             self.write(name, STAND_IN).chmod(0o755)
         self.git("init")

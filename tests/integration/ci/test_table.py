@@ -17,16 +17,16 @@ import pytest
 
 class Recorder:
     def pytest_collection_finish(self, session):
-        from stage_plugin import kind_of_item
+        from stage_plugin import kinds_of_item
         with open(sys.argv[1], "w") as file:
-            json.dump({item.nodeid: kind_of_item(item) for item in session.items}, file)
+            json.dump({item.nodeid: kinds_of_item(item) for item in session.items}, file)
 
 sys.exit(pytest.main(["--collect-only", "-qq", *sys.argv[2:]], plugins=[Recorder()]))
 """
 
 
 def collect(file, *options):
-    """Return the kind of each collected test by its id."""
+    """Return the kinds of each collected test by its id."""
     env = os.environ | {"STRAYBIT_APPLICATIONS": "", "PYTEST_ADDOPTS": ""}
     command = [sys.executable, "-c", COLLECT, file, *options]
     done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
@@ -37,8 +37,8 @@ def collect(file, *options):
 @pytest.fixture(scope="module")
 def claims(tmp_path_factory):
     """The stage and the entry of every test."""
-    kinds = collect(tmp_path_factory.mktemp("collected") / "all.json")
-    return {test_id: STAGES.claim(test_id, kind) for test_id, kind in kinds.items()}
+    tests = collect(tmp_path_factory.mktemp("collected") / "all.json")
+    return {test_id: STAGES.claim(test_id, kinds) for test_id, kinds in tests.items()}
 
 
 @pytest.mark.timeout(600)
@@ -85,9 +85,9 @@ def test_a_file_that_is_not_listed_affects_every_stage(path):
 
 
 def test_a_shared_file_of_tests_affects_its_whole_folder():
-    """The tests of power failures use the compose files of other tests."""
-    affected = STAGES.affected_by(["tests/docker/init/clusters/etcd.yaml"])
-    assert {"store-etcd", "docker-power-settings"} <= set(affected)
+    """The tests of power failures share fixtures with other tests."""
+    affected = STAGES.affected_by(["tests/docker/conftest.py"])
+    assert {"docker-attach", "docker-power"} <= set(affected)
     assert "oracle" not in affected
 
 
