@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 import pytest
-from stages import ROOT, Stages
+from stages import ROOT, STORE_TESTS, Stages
 
 pytestmark = pytest.mark.slow
 
@@ -52,7 +52,8 @@ def test_every_test_has_a_stage(claims):
 def test_every_entry_selects_a_test(claims):
     """Otherwise, a renamed test would leave the default run unnoticed."""
     entries = {(name, entry) for name, stage in STAGES.by_name.items() for entry in stage.tests}
-    assert entries - set(claims.values()) == set()
+    unused = entries - set(claims.values())
+    assert {entry for _, entry in unused} <= {STORE_TESTS}  # the stores decide which kinds it has
 
 
 @pytest.mark.timeout(600)
