@@ -3,10 +3,8 @@
 import pytest
 from drafting import KILL, PASSWORD, assert_verdicts, run_suite
 
-from straybit import Compose, InvalidTrial, PowerLoss
+from straybit import Compose
 from straybit.backends.containers.engine import EngineError
-from straybit.chaos.cluster import with_workload
-from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
@@ -138,39 +136,3 @@ def test_any_other_outside_host_is_still_refused(project, outside_network):
         with start_target(Compose(project.compose_file)):
             pass
     assert "CHECKPOINT" not in str(refusal.value)
-
-
-def test_seaweedfs_has_room_for_new_volumes_on_a_private_disk(project):
-    """Its image reserves 1 GB for each, and allows as many as fit on the disk."""
-    command = "server -s3 -s3.iam=false -ip.bind=0.0.0.0 -dir=/data -master.peers=none"
-    command += " -volume.max=0 -master.volumeSizeLimitMB=1024 -master.volumePreallocate"
-    description = {"s3": {"store": {"anonymous": True, "port": 8333}}}
-    service = {"image": "chrislusf/seaweedfs:4.18", "command": command}
-    project.write({"store": service}, **{"x-straybit": description})
-    with start_target(Compose(project.compose_file)) as system:
-        system.trials.budgets = {"recovered": 60}
-        cluster = cluster_of(system)
-        with with_workload(cluster), cluster.trial(PowerLoss("store", control=True)) as trial:
-            trial.watch(1)
-        trial.expect_recovered()
-        for collection in ("first", "second", "third"):  # each needs volumes of its own
-            url = f"http://127.0.0.1:9333/dir/assign?collection={collection}"
-            assert '"fid"' in cluster.exec("store", f"wget -q -O - '{url}'")
-
-
-def test_the_log_of_mongosh_is_not_taken_for_data(project):
-    """This server's data is in no volume, so a power failure could never lose any."""
-    log = "busybox mkdir -p /data/.mongodb/mongosh; echo $$ID >/data/.mongodb/mongosh/$$ID; "
-    commands = {
-        "healthy": "mongo --quiet --eval 1",
-        "write": log + """mongo --quiet --eval "db.ids.insertOne({_id: '$$ID'})" """,
-        "read": "mongo --quiet --eval 'db.ids.find().forEach(one => print(one._id))'",
-    }
-    service = {"image": "straybit-store:mongodb", "command": "mongod --dbpath /tmp"}
-    description = {key: {"mongo": command} for key, command in commands.items()}
-    project.write({"mongo": service}, **{"x-straybit": description})
-    with start_target(Compose(project.compose_file)) as system:
-        system.trials.budgets = {"recovered": 60}
-        cluster = cluster_of(system)
-        with with_workload(cluster), pytest.raises(InvalidTrial, match="no volume|wrote nothing"):
-            cluster.trial(PowerLoss("mongo")).play(watch_s=1)

@@ -1,4 +1,4 @@
-"""What the driver makes of each reply. tests/docker/init/test_search.py has the real servers."""
+"""What the driver makes of each reply. tests/stores/opensearch has the real servers."""
 
 import json
 import threading

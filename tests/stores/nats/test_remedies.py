@@ -1,0 +1,36 @@
+"""Each remedy that a failure of NATS names turns its test green."""
+
+import pytest
+from drafted_suite import expect_verdicts
+from drafting import KILL, POWER, draft_suite
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
+
+LOST = "failed SILENT .*missing in the copies"
+
+
+def test_a_stream_in_memory_is_told_from_one_in_files(project):
+    """All servers are killed. examples/brokers/nats_loss.py shows the same without straybit."""
+    draft_suite(project, "nats", is_running=False)
+    project.tests.write_text(project.tests.read_text().replace("Kill(node)", 'Kill("nats")'))
+    expect_verdicts(project, {KILL: "passed MASKED"})
+
+    project.edit("storage: file", "storage: memory")
+    output = expect_verdicts(project, {KILL: LOST})
+    assert "set `storage: file`" in output
+
+
+def test_a_single_server_that_always_syncs_survives_a_power_failure(project):
+    """Its token is in its file."""
+    content = (
+        'jetstream {store_dir: /data, sync_interval: always}\nauthorization {token: "t-7Hq2x"}'
+    )
+    server = {
+        "image": "straybit-store:nats",
+        "command": "nats-server -c /nats.conf",
+        "configs": [{"source": "nats", "target": "/nats.conf"}],
+    }
+    project.write({"bus": server}, configs={"nats": {"content": content}})
+    project.init()
+
+    expect_verdicts(project, {POWER: "passed MASKED"})

@@ -1,0 +1,50 @@
+"""Each remedy that a failure of Redis names turns its drafted test green."""
+
+import pytest
+from drafted_suite import MOUNT_CERTIFICATES, Suite, remedies_in
+from drafting import FAILOVER, KILL, POWER, WRITE
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
+
+
+TLS = (
+    "--tls-port 6380 --tls-replication yes --tls-ca-cert-file /tls/ca.pem "
+    "--tls-cert-file /tls/server.pem --tls-key-file /tls/server.pem"
+)
+LOST = "failed SILENT .* acknowledged writes are missing on"
+
+
+def test_redis_needs_its_file_a_sync_and_tls(project):
+    """They are for a kill, a power failure and a flipped bit."""
+    suite = Suite(project, "redis", ("--appendonly yes", "--appendonly no"))
+    output = suite.expect({KILL: "failed .* acknowledged writes are missing on"})
+    assert "`--appendonly yes`" in remedies_in(output)
+
+    suite.change(("--appendonly no", "--appendonly yes"))
+    output = suite.expect({KILL: "passed MASKED", POWER: LOST, WRITE: "failed SILENT .*changed on"})
+    assert "--appendfsync always" in remedies_in(output)
+    assert "tls-replication yes" in remedies_in(output)
+
+    suite.change(
+        MOUNT_CERTIFICATES,
+        ("--masterauth", f"--appendfsync always {TLS} --masterauth"),
+        ("6379", "6380"),
+    )
+    suite.expect({POWER: "passed", WRITE: "passed"})
+
+
+def test_sentinel_needs_a_quorum_and_clients_that_wait(project):
+    """Three Sentinels never reach a quorum of four. test_live.py has clients that do not wait."""
+    suite = Suite(project, "sentinel", ("6379 2", "6379 4"))
+    assert "a quorum of 2" in remedies_in(suite.expect({FAILOVER: "failed"}))
+
+    suite.change(("6379 4", "6379 2"))
+    project.edit("wait_for_replicas: 0", "wait_for_replicas: 1")
+    suite.expect({FAILOVER: "passed MASKED"})
+
+
+def test_the_writes_of_other_shards_are_no_failover(project):
+    """They go on all the time. `make findings` confirms the remedy, which takes nine nodes."""
+    partial_coverage = ("--port", "--cluster-require-full-coverage no --port")
+    suite = Suite(project, "valkey-cluster", partial_coverage)
+    assert "two replicas" in remedies_in(suite.expect({FAILOVER: LOST}))
