@@ -3,7 +3,7 @@
 STAGE_LIMIT_MINUTES=30
 
 stages() {
-    "$(default_python)" tests/support/stages.py "$@"
+    "$stages_python" -S tests/support/stage_cli.py "$@"
 }
 
 refuse() {
@@ -14,7 +14,8 @@ refuse() {
 # Set `selected` to the stages that these arguments name, or exit. None means the default run.
 select_stages() {
     local name known
-    known=$(stages)
+    stages_python=$(default_python)
+    known=$(stages --names)
     case ${1-} in
         --list)
             echo "$known"
@@ -34,6 +35,12 @@ select_stages() {
             printf 'The changes since %s can affect these stages:\n%s\n' "$2" "${selected:-none}"
             [ $# -eq 2 ] && [ -n "$selected" ] || exit 0
             ;;
+        due)
+            [[ ${*:2} =~ ^[1-9][0-9]*( --list)?$ ]] || refuse "Usage: .ci/run due MINUTES [--list]"
+            selected=$(stages --due $(($2 * 60)) setup)
+            printf 'These stages are due, and fit into %s minutes:\n%s\n' "$2" "${selected:-none}"
+            [ $# -eq 2 ] && [ -n "$selected" ] || exit 0
+            ;;
         *)
             for name in "$@"; do
                 grep -qFx -- "$name" <<<"$known" ||
@@ -47,12 +54,14 @@ select_stages() {
 # Run the selected stages. Print each result, and fail if any stage failed.
 run_and_report() {
     work=$(mktemp -d)
-    trap 'rm -r "$work"' EXIT
-    commit=$(clean_commit)
+    background=
+    trap 'stop_background; rm -r "$work"' EXIT
+    exit_on_ctrl_c
     # shellcheck disable=SC2086  # `selected` is a list of words
     case ${1-} in
         "") require setup; default_stages ;;
         all | touched) require setup; resume $selected ;;
+        due) require setup; run_due $(($2 * 60)) ;;
         *) run $selected ;;
     esac
     printf '\n== done (%ss)\n' "$SECONDS"
@@ -64,46 +73,50 @@ exit_if_failed() {
     if [ -e "$work/failed" ]; then exit 1; fi
 }
 
-# Print the commit that is checked out, or nothing if the tree differs from it.
-clean_commit() {
-    local changes
-    if changes=$(git status --porcelain 2>/dev/null) && [ -z "$changes" ]; then
-        git rev-parse HEAD
-    fi
+# pytest catches Ctrl-C and fails. Without this, bash would record that, and start the next stage.
+exit_on_ctrl_c() {
+    trap 'exit 130' INT
 }
 
-# Succeed if the tree was clean when the run began, and is still the same.
-tree_is_commit() {
-    [ -n "$commit" ] && [ "$(clean_commit)" = "$commit" ]
-}
-
-# Run the stages that have not passed on this commit yet.
+# Run the stages that have not passed on these files yet.
 resume() {
-    local name
+    local name took_s
     for name in "$@"; do
-        if [ "$name" = setup ]; then
-            continue
-        elif tree_is_commit && [ -e "build/ci/$commit/$name" ]; then
-            echo "$(<"build/ci/$commit/$name")  in an earlier run" >>"$work/results"
+        [ "$name" != setup ] || continue
+        took_s=$(stages --earlier-pass "$name")
+        if [ -n "$took_s" ]; then
+            echo "$(describe passed "$name" "$took_s")  in an earlier run" >>"$work/results"
         else
             run "$name"
         fi
     done
 }
 
+# Run due stages for so many seconds. Choose again after each, since their durations vary.
+run_due() {
+    local deadline=$((SECONDS + $1)) tried=(setup) due name
+    due=$(stages --due "$1" "${tried[@]}")
+    while [ -n "$due" ]; do
+        read -r name <<<"$due"
+        run "$name"
+        tried+=("$name")
+        due=$(stages --due $((deadline - SECONDS)) "${tried[@]}")
+    done
+}
+
 # Run stages one after the other, and record their results.
 # Never call this in a condition, or before || or &&: bash would ignore `set -e` inside the stages.
 run() {
-    local name started status
+    local name started revision status
     for name in "$@"; do
         started=$SECONDS
         printf '\n== %s (%ss)\n' "$name" "$started"
-        rm -f "build/ci/${commit:-none}/$name"
+        revision=$(stages --revision)
         set +e
         (set -e; run_stage "$name")
         status=$?
         set -e
-        record "$name" "$status" $((SECONDS - started))
+        record "$name" "$status" $((SECONDS - started)) "$revision"
     done
 }
 
@@ -112,20 +125,22 @@ run_stage() {
 }
 
 record() {
-    local name=$1 status=$2 took_s=$3 result=passed line
+    local name=$1 status=$2 took_s=$3 revision=$4 result=passed
     if [ "$status" -ne 0 ]; then
         result=FAILED
         touch "$work/failed"
     fi
-    line=$(printf '%s  %-24s %5ss' "$result" "$name" "$took_s")
+    describe "$result" "$name" "$took_s" | tee -a "$work/results"
+    # shellcheck disable=SC2086  # `revision` has two words, or none
+    stages --record "$name" "$status" "$took_s" $revision
+}
+
+describe() {
+    local result=$1 name=$2 took_s=$3 remark=
     if [ "$took_s" -gt $((STAGE_LIMIT_MINUTES * 60)) ]; then
-        line+="  over $STAGE_LIMIT_MINUTES minutes: split it"
+        remark="  over $STAGE_LIMIT_MINUTES minutes: shorten it"
     fi
-    echo "$line" | tee -a "$work/results"
-    if [ "$result" = passed ] && tree_is_commit; then
-        mkdir -p "build/ci/$commit"
-        echo "$line" >"build/ci/$commit/$name"
-    fi
+    printf '%s  %-24s %5ss%s\n' "$result" "$name" "$took_s" "$remark"
 }
 
 # Run a stage without which no other can pass.
@@ -147,11 +162,19 @@ path_without() {
 }
 
 in_background() {
-    run "$@" >"$work/background.log" 2>&1 &
+    (exit_on_ctrl_c; run "$@") >"$work/background.log" 2>&1 &
     background=$!
 }
 
 wait_for_background() {
     wait "$background" || touch "$work/failed"
+    background=
     cat "$work/background.log"
+}
+
+# After an interruption, let the stage in the background clean up, and start no other.
+stop_background() {
+    [ -n "$background" ] || return 0
+    kill -INT "$background" 2>/dev/null || true
+    wait "$background" || true
 }

@@ -5,9 +5,6 @@
 
 from __future__ import annotations
 
-import argparse
-import subprocess
-import sys
 import tomllib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -142,43 +139,3 @@ def _scope_of_test_file(path: str) -> str:
     if file.parts[0] != "tests" or len(file.parts) < 3 or file.match("test_*.py"):
         return path
     return f"tests/{file.parts[1]}/"
-
-
-def changed_since(commit: str) -> list[str]:
-    """Return the files that differ from a commit, also uncommitted and new ones."""
-    difference = ["diff", "--name-only", "--no-renames", "-z", "--end-of-options", commit, "--"]
-    untracked = ["ls-files", "--others", "--exclude-standard", "-z"]
-    paths = []
-    for arguments in (difference, untracked):
-        git = subprocess.run(
-            ["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False
-        )
-        if git.returncode:
-            print(f"Cannot compare the tree with {commit}: {git.stderr.strip()}", file=sys.stderr)
-            sys.exit(2)
-        paths += filter(None, git.stdout.split("\0"))
-    return paths
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(
-        description="Print names of stages, or the first kind of test in one."
-    )
-    question = parser.add_mutually_exclusive_group()
-    question.add_argument("--touched", metavar="COMMIT", help="only those that changes can affect")
-    question.add_argument("--kinds", metavar="STAGE")
-    arguments = parser.parse_args()
-
-    stages = Stages.load()
-    if arguments.kinds is not None:
-        lines = list(stages.by_name[arguments.kinds].kinds[:1])
-    elif arguments.touched is not None:
-        lines = stages.affected_by(changed_since(arguments.touched))
-    else:
-        lines = list(stages.by_name)
-    for line in lines:
-        print(line)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,98 +1,19 @@
 """The stages of .ci/run, with stand-ins for the programs that they call."""
 
-import os
-import re
-import shutil
-import signal
-import subprocess
-import sys
-from pathlib import Path
-
 import pytest
 from stages import ROOT, Stages
 
+from .checkout import STAND_IN, Checkout, stages_that, started
+
 pytestmark = pytest.mark.slow
 
-STAND_INS = (".ci/engine", ".ci/packages", ".venv/bin/make", ".venv/bin/python", "cache/uv/bin/uv")
-STAND_IN = f"""\
-#!/bin/sh
-call="${{0##*/}} $*"
-case $call in
-    *"$FAILING"*) exit 1 ;;
-    *"$INTERRUPTED"*) kill -TERM 0 ;;
-    "make -s --eval"*) echo {sys.executable} ;;
-    *) echo "called: $call" ;;
-esac
-"""
 STAGES = Stages.load()
 DEFAULT = ["chaos", "incidents", "demo", "tests", "checks", "released", "containers"]
 
 
-class Checkout:
-    """A repository with only the files of CI."""
-
-    def __init__(self, folder: Path):
-        self.folder = folder
-        shutil.copytree(ROOT / ".ci", folder / ".ci")
-        for name in (".gitignore", "tests/stages.toml", "tests/support/stages.py"):
-            self.write(name, (ROOT / name).read_text())
-        for store in STAGES.stores.names:
-            self.write(f"tests/stores/{store}/test_live.py")
-        for name in STAND_INS:
-            self.write(name, STAND_IN).chmod(0o755)
-        self.git("init")
-        self.commit()
-
-    def write(self, name, text="changed"):
-        path = self.folder / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(text)
-        return path
-
-    def git(self, *words):
-        env = {"PATH": os.environ["PATH"], "HOME": str(self.folder)}
-        author = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
-        subprocess.run(["git", *author, *words], cwd=self.folder, env=env, check=True)
-
-    def commit(self):
-        self.git("add", "--all")
-        self.git("commit", "--allow-empty", "--message=change")
-
-    def run(self, *words, failing="nothing", interrupted="nothing"):
-        """Run .ci/run. A command that contains one of these texts fails, or ends the run."""
-        env = {
-            "PATH": f"{self.folder / '.venv/bin'}:{os.defpath}",
-            "HOME": str(self.folder),
-            "STRAYBIT_CACHE": str(self.folder / "cache"),
-            "FAILING": failing,
-            "INTERRUPTED": interrupted,
-        }
-        return subprocess.run(
-            [self.folder / ".ci/run", *words],
-            env=env,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            start_new_session=True,
-            check=False,
-        )
-
-
 @pytest.fixture
 def ci(tmp_path):
-    return Checkout(tmp_path)
-
-
-def stages_that(verdict, result):
-    """Return the stages with this verdict in the summary."""
-    summary = result.stdout.partition("== done")[2]
-    return re.findall(rf"^{verdict} +(\S+)", summary, re.MULTILINE)
-
-
-def started(result):
-    """Return the output of each stage that ran, by its name."""
-    parts = re.split(r"^== (\S+) .*", result.stdout.partition("== done")[0], flags=re.MULTILINE)
-    return dict(zip(parts[1::2], parts[2::2], strict=True))
+    return Checkout.create(tmp_path)
 
 
 def test_all_runs_every_stage_and_its_tests(ci):
@@ -151,37 +72,6 @@ def test_a_failed_command_fails_the_run(ci, words, command, stage):
     assert "containers" in stages_that("passed", result)
 
 
-def test_all_continues_an_interrupted_run(ci):
-    """It repeats the stage that failed and the one that was interrupted, and none that passed."""
-    first = ci.run("all", failing="make chaos-real", interrupted="make test ")
-    assert first.returncode == -signal.SIGTERM
-
-    second = ci.run("all")
-
-    assert second.returncode == 0
-    assert list(started(second))[:3] == ["setup", "real-nodes", "tests"]
-    assert stages_that("passed", second) == list(STAGES.by_name)
-    assert re.search(r"^passed +chaos .* in an earlier run$", second.stdout, re.MULTILINE)
-
-
-@pytest.mark.parametrize("change", ["commit", "edit", "undone edit", "later failure"])
-def test_a_pass_only_counts_for_its_commit(ci, change):
-    """A stage that passed on other files, or has failed since, runs again."""
-    if change == "undone edit":
-        edit = ci.write("edited")
-    ci.run("chaos")
-    if change == "undone edit":
-        edit.unlink()
-    elif change == "commit":
-        ci.commit()
-    elif change == "edit":
-        ci.write("edited")
-    else:
-        ci.run("chaos", failing="make chaos")
-
-    assert "chaos" in started(ci.run("all", interrupted="stage-incidents"))
-
-
 def test_touched_prints_and_runs_the_affected_stages(ci):
     """Committed changes count, and so do new files."""
     ci.write("tests/docker/attach/test_cuts.py")
@@ -213,6 +103,10 @@ def test_without_a_change_nothing_is_touched(ci):
         (["no-such-stage"], 'There is no stage "no-such-stage"'),
         (["touched"], "Usage: .ci/run touched COMMIT"),
         (["touched", "no-such-commit"], "Cannot compare the tree with no-such-commit"),
+        (["due"], "Usage: .ci/run due MINUTES"),
+        (["due", "0"], "Usage: .ci/run due MINUTES"),
+        (["due", "1h"], "Usage: .ci/run due MINUTES"),
+        (["due", "5", "tests"], "Usage: .ci/run due MINUTES"),
         (["all", "tests"], "Usage: .ci/run all"),
     ],
 )
