@@ -1,7 +1,16 @@
-"""Write the table of real stores in docs/results/clusters.md. `make compare-stores` runs this.
+"""The table of real stores in docs/results/clusters.md, from the reports that matrix.py keeps.
 
-It reads the reports that tests/docker/init/test_known_stores.py keeps in straybit-out/stores.
-If one is incomplete, or that of the drafted suite is missing, the page stays as it is.
+Run this alone to write the table again after a change of its words.
+If a report is incomplete, or that of the drafted suite is missing, the page stays as it is.
+
+tests/stores/NAME/rows.toml has a table for each row, which is named after its compose file:
+
+name      the store
+settings  what differs from the store's defaults
+promise   what its own manual says of these settings; each sentence links to its source
+current   whether the results still apply to later versions, if that is known
+version   a service, and the command that prints its version
+grow      a command that makes the leader ask for space, if its files have room in advance
 """
 
 from __future__ import annotations
@@ -23,7 +32,11 @@ ROOT = Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/results/clusters.md"
 REPORTS = ROOT / "straybit-out/stores"
 PARTS = ("drafted/journal.ndjson", "version.txt")
-STORES = tomllib.loads((ROOT / "tests/docker/init/stores.toml").read_text())
+STORES = {
+    key: row
+    for file in sorted(ROOT.glob("tests/stores/*/rows.toml"))
+    for key, row in tomllib.loads(file.read_text()).items()
+}
 TABLE = re.compile(r"(?<=<!-- stores -->\n).*(?=<!-- /stores -->)", re.DOTALL)
 VERSION = re.compile(r"\d{4}-\d\d-\d\d|\d+(\.\d+)+")
 
@@ -238,12 +251,16 @@ def fill_page(page: str, measured: Collection[str], reports: Path) -> str:
     return TABLE.sub(lambda _: "".join(lines), page)
 
 
+def write_page(measured: Collection[str]) -> None:
+    PAGE.write_text(fill_page(PAGE.read_text(), measured, REPORTS))
+    print(f"Wrote the table in {PAGE.relative_to(ROOT)}.")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("store", nargs="?", choices=STORES, help="replace only this store's row")
+    parser.add_argument("store", nargs="?", choices=STORES, help="read this row's reports again")
     store = parser.parse_args().store
-    PAGE.write_text(fill_page(PAGE.read_text(), [store] if store else STORES, REPORTS))
-    print(f"Wrote the table in {PAGE.relative_to(ROOT)}.")
+    write_page([store] if store else [])
 
 
 if __name__ == "__main__":

@@ -3,10 +3,10 @@
 import itertools
 import re
 import runpy
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from pages import ROOT
 
 from straybit.journal.data_checks import (
     DataCheck,
@@ -19,6 +19,7 @@ from straybit.journal.data_checks import (
 from straybit.journal.records import SuiteTest, Trial, TrialPhases
 from straybit.outcome import Outcome
 
+ROOT = Path(__file__).parents[2]
 comparison = SimpleNamespace(**runpy.run_path(str(ROOT / "benchmarks" / "comparison.py")))
 PAGE = comparison.PAGE.read_text()
 
