@@ -106,14 +106,7 @@ def project(docker_engine, tmp_path, monkeypatch):
     compose(tmp_path, "down", "--volumes", "--timeout=0")
 
 
-@pytest.mark.parametrize(
-    ("selection", "summary"),
-    [
-        pytest.param("md5 or crc or disks", " 3 passed, 9 deselected in ", id="quick"),
-        pytest.param("test_", " 11 passed, 1 xfailed in ", id="whole"),
-    ],
-)
-def test_init_writes_a_suite_that_passes(project, straybit, monkeypatch, selection, summary):
+def test_init_writes_a_suite_that_passes(project, straybit, monkeypatch):
     """The tutorial's CI job passes with its one edit, and without reruns. It leaves nothing."""
     file = project / "compose.yaml"
     services = file.read_text()
@@ -128,9 +121,9 @@ def test_init_writes_a_suite_that_passes(project, straybit, monkeypatch, selecti
     suite.write_text(suite.read_text().replace(function, function + line) + PERMISSION_TEST)
 
     job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
-    monkeypatch.setenv("PYTEST_ADDOPTS", f"-p no:rerunfailures -k '{selection}'")
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:rerunfailures")
     words = ["sh", "-c", job]
     done = subprocess.run(words, cwd=project, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert summary in done.stdout, done.stdout
+    assert " 11 passed, 1 xfailed in " in done.stdout, done.stdout
     assert compose(project, "ps", "--all", "--quiet") == ""

@@ -111,15 +111,17 @@ def test_the_plugin_works(installed, tmp_path):
 
 
 def test_the_suite_is_written_and_passes(installed, tmp_path):
-    """`straybit init` writes the files of examples/chaos, and they pass far from the checkout."""
+    """`straybit init` writes the files of examples/chaos, and they work far from the checkout.
+
+    Other stages run all of their tests, so one for each incident is enough.
+    """
     call(installed / "straybit", "init", "chaos-tests", folder=tmp_path)
     written = {path.name: path.read_bytes() for path in (tmp_path / "chaos-tests").iterdir()}
     suite = [path for path in (ROOT / "examples" / "chaos").iterdir() if path.is_file()]
     assert b"Storm(" in written.pop("test_storm.py")
     assert written == {path.name: path.read_bytes() for path in suite}
-    assert " passed" in call(
-        installed / "pytest", "chaos-tests", "--straybit-backend=sim", folder=tmp_path
-    )
+    options = ("--straybit-backend=sim", "-k", "test_the_crc_rejects or test_md5_rejects")
+    assert " 2 passed" in call(installed / "pytest", "chaos-tests", *options, folder=tmp_path)
 
 
 @pytest.mark.parametrize("path", ["nodes/Dockerfile", "nodes/requirements.txt"])

@@ -68,6 +68,19 @@ def test_the_defect_is_found(start_case, case):
     assert application.takes_orders()
 
 
+@pytest.mark.parametrize("case", DEFECTS)
+def test_the_fixed_twin_takes_the_fault(start_case, case):
+    """The fault that shows the defect gives no finding once that is fixed."""
+    application = start_case(case, fixed=True)
+    defect = DEFECTS[case]
+
+    only = ["--only", f"{defect.caller} {defect.callee} {defect.fault}"]
+    answer = application.disrupt(*OPTIONS[case], *TWIN_OPTIONS, *only)
+
+    assert answer.findings == []
+    assert answer.verdicts & {"survived", "failed"}
+
+
 @pytest.mark.parametrize("case", [*DEFECTS, "charge-audited"])
 def test_the_fixed_twin_has_no_finding(start_case, case):
     """A correct application gets no finding, three times in a row."""

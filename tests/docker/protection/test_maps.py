@@ -70,6 +70,12 @@ def run_pasted(row, target="compose.yaml", *, runs=1):
     return output
 
 
+def test_a_link_with_a_checksum_is_told_from_one_without(check):
+    """Leaving out the files saves the restarts, which take most of a map's time."""
+    rows = check("compose.yaml", "--repeat=node, *P 700*", exits=1, CHECKED="ids")
+    assert (places(rows, "protected"), places(rows, "unprotected")) == ({IDS}, {PRICE})
+
+
 def test_it_finds_the_holes_and_the_checksum(check, straybit):
     """The first run writes its baseline and its page, and a printed test fails in the same way."""
     rows = check("compose.yaml", "--baseline=baseline.json", exits=0, CHECKED="ids")
