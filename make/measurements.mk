@@ -1,4 +1,4 @@
-# The commands behind the figures in docs/results/measurements.md.
+# The commands behind the figures in docs/results.
 SEEDS ?= 20
 TWICE_FOR ?=
 AGREE ?= sim,process
@@ -6,15 +6,28 @@ SAMPLE ?= 1000
 LANES ?= 2
 
 ### Measurements
-.PHONY: compare-stores recall verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
-ALL_STORES = $(shell sed -n 's/^\[\(.*\)\]$$/\1/p' tests/docker/init/stores.toml)
+.PHONY: compare-stores findings applications clients systems real-maps false-alarms recall verdicts agree census july-24
+.PHONY: bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
 compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md, row by row; STORE names the rows; run it under .ci/engine
-	status=0; for store in $(or $(notdir $(STORE)),$(ALL_STORES)); do \
-		rm -rf "straybit-out/stores/$$store"; \
-		STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -v -m docker tests/docker/init/test_known_stores.py \
-			-k "[$$store]" $(PYTEST_ARGS) || status=1; \
-		$(BIN)/python benchmarks/comparison.py $$store || status=1; \
-	done; exit $$status
+	$(BIN)/python benchmarks/matrix.py $(STORE)
+
+findings: $(VENV)/.dev ## repeat the other results of docs/results on real stores; PYTEST_ARGS="-k NAME" picks some; run it under .ci/engine
+	$(BIN)/pytest benchmarks/findings $(PYTEST_ARGS)
+
+# The next five run the tests that tests/stages.toml gives to measurements.
+applications: image $(VENV)/.dev ## follow a value through real applications; APPLICATIONS chooses; run it under .ci/engine
+	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_APPLICATIONS='$(APPLICATIONS)' $(PYTEST) --stage applications $(PYTEST_ARGS)
+
+clients: stage-clients ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
+stage-clients: client-programs
+stage-clients: export STRAYBIT_DRIVERS = $(DRIVERS)
+stage-clients: export STRAYBIT_MONGOD = $(MONGOD)
+
+systems: stage-systems ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
+
+real-maps: image stage-real-maps ## repeat the checksum maps of Serf and Garage; run it under .ci/engine
+
+false-alarms: image stage-false-alarms ## run disrupt on correct applications, and 100 times without a fault; run it under .ci/engine
 
 recall: $(VENV)/.dev ## run straybit on published bugs; PAIRS chooses; run it as `.ci/engine make recall`
 	$(BIN)/python benchmarks/recall/run.py --jobs $(or $(JOBS),1) $(PAIRS)

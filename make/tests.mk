@@ -18,15 +18,22 @@ LOWEST_TESTS ?= tests/integration/chaos/workload/test_s3_clients.py tests/unit/c
 JUDGES := tests/unit/test_outcome.py tests/unit/report/test_result.py tests/unit/test_stats.py tests/unit/search/scenarios/test_june_judge.py tests/unit/search/scenarios/test_july_judge.py
 
 ### More tests
-.PHONY: package test-lowest mutants mutants-sample controls oracle conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
+.PHONY: package test-lowest mutants mutants-sample controls commands references oracle conformance browser s3-clients record-stores proxy-long storage-long fuzz
 
 # `make stage-NAME` runs the tests that tests/stages.toml gives to a stage of CI.
 # Below, a stage that needs programs has them as prerequisites.
 stage-%: $(VENV)/.dev
-	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_APPLICATIONS= $(PYTEST) --stage $* $(PYTEST_ARGS)
+	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) --stage $* $(PYTEST_ARGS)
 
-stage-docker-backend stage-s3-clients: $(S3_READY)
-stage-docker-backend stage-s3-clients: export STRAYBIT_S3_CLIENTS = $(S3_CLIENTS)/bin
+# Tests that start whole clusters leave no room for a third worker.
+stage-slow stage-proofs stage-plugin stage-apps: PYTEST += -n 2 --dist worksteal
+
+stage-docker-backend stage-references s3-clients: $(S3_READY)
+stage-docker-backend stage-references s3-clients: export STRAYBIT_S3_CLIENTS = $(S3_CLIENTS)/bin
+
+LIVE_TESTS = $(patsubst %,tests/stores/%/test_live.py,$(or $(STORE),*))
+record-stores: image $(VENV)/.dev ## run the live tests, and replace the recorded histories of those that pass; STORE names the folders; run it under .ci/engine
+	STRAYBIT_RECORD=1 STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -m docker $(LIVE_TESTS) $(PYTEST_ARGS)
 
 package: stage-package ## build the source archive and the wheel, install them elsewhere, and try them
 
@@ -46,33 +53,31 @@ mutants-sample: $(VENV)/.dev ## plant twelve defects in modules whose tests take
 controls: $(VENV)/.dev ## run 10,000 simulated and 500 real trials that change nothing while nodes fail, and check that there is no alarm
 	STRAYBIT_SIMULATED_TRIALS=10000 STRAYBIT_TRIALS=500 $(BIN)/pytest --timeout 7200 -m 'not docker' tests/cluster/test_controls.py $(PYTEST_ARGS)
 
-oracle: stage-oracle ## compare the checker of linearizability with Porcupine on 30,000 histories
-stage-oracle: $(PORCUPINE)
-stage-oracle: export STRAYBIT_PORCUPINE = $(PORCUPINE)
-stage-oracle: PYTEST += -rfERP
+BESIDE_TOXIPROXY = STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/integration/faults/test_conformance.py tests/integration/faults/test_toxics.py $(PYTEST_ARGS)
+references: stage-references $(TOXIPROXY) ## run the next four at once
+	$(BESIDE_TOXIPROXY)
 
-conformance: stage-conformance $(TOXIPROXY) ## compare the proxy with the real Toxiproxy, and test it with the clients for Node and Go
-	STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/integration/faults/test_conformance.py tests/integration/faults/test_toxics.py $(PYTEST_ARGS)
-stage-conformance: npm
-stage-conformance: export STRAYBIT_CLIENTS = $(CACHE)/clients
+oracle: $(VENV)/.dev ## compare the checker of linearizability with Porcupine on 30,000 histories
+	$(PYTEST) -rfERP tests/oracle $(PYTEST_ARGS)
+oracle stage-references: $(PORCUPINE)
+oracle stage-references: export STRAYBIT_PORCUPINE = $(PORCUPINE)
+
+conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxiproxy, and test it with the clients for Node and Go
+	$(PYTEST) --stage references tests/integration/faults $(PYTEST_ARGS)
+	$(BESIDE_TOXIPROXY)
+conformance stage-references: npm
+conformance stage-references: export STRAYBIT_CLIENTS = $(CACHE)/clients
+
+browser: $(VENV)/.dev ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
+	$(PYTEST) --stage references tests/integration/report $(PYTEST_ARGS)
+
+s3-clients: $(VENV)/.dev ## test a storage node with aws, s3cmd, rclone and the MinIO client
+	$(PYTEST) --stage references tests/integration/nodes $(PYTEST_ARGS)
 
 commands: stage-commands ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
 stage-commands: $(S3_READY) $(MONGOD)
 stage-commands: export STRAYBIT_AWS = $(S3_CLIENTS)/bin/aws
-stage-commands stage-clients: export STRAYBIT_MONGOD = $(MONGOD)
-
-clients: stage-clients ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
-stage-clients: client-programs
-stage-clients: export STRAYBIT_DRIVERS = $(DRIVERS)
-
-applications: image $(VENV)/.dev ## follow a value through real applications; APPLICATIONS chooses; run it as `.ci/engine make applications`
-	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_APPLICATIONS='$(APPLICATIONS)' $(PYTEST) tests/applications $(PYTEST_ARGS)
-
-systems: stage-systems ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
-
-browser: stage-browser ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
-
-s3-clients: stage-s3-clients ## test a storage node with aws, s3cmd, rclone and the MinIO client
+stage-commands: export STRAYBIT_MONGOD = $(MONGOD)
 
 proxy-long: $(VENV)/.dev ## test the proxy with 300,000 random conversations, 100,000 streams, 105,000 flips, and 10 GB compared byte by byte
 	STRAYBIT_EXAMPLES=100000 $(BIN)/pytest --timeout 7200 --durations=4 tests/unit/faults/proxy/test_owners.py tests/unit/faults/proxy/test_editing.py

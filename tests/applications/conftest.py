@@ -1,4 +1,4 @@
-"""Only `make applications` and the stages of CI collect these tests, since they download and build for minutes."""
+"""Only `make applications` collects these tests, since they download and build for minutes."""
 
 import os
 

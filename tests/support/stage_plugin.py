@@ -15,8 +15,8 @@ def kinds_of_item(item):
 
 
 def pytest_addoption(parser):
-    names = [name for name, stage in STAGES.by_name.items() if stage.tests]
-    parser.addoption("--stage", choices=names, help="Run only the tests of this stage of CI.")
+    purpose = "Run only the tests of this stage of CI, or of this measurement."
+    parser.addoption("--stage", choices=list(STAGES.with_tests), help=purpose)
 
 
 def pytest_ignore_collect(collection_path, config):
@@ -25,7 +25,7 @@ def pytest_ignore_collect(collection_path, config):
     if name is None or not collection_path.is_relative_to(ROOT):
         return None
     path = collection_path.relative_to(ROOT).as_posix()
-    return None if STAGES.by_name[name].may_have_tests_in(path) else True
+    return None if STAGES.with_tests[name].may_have_tests_in(path) else True
 
 
 def pytest_collection_modifyitems(config, items):

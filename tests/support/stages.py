@@ -9,6 +9,7 @@ import tomllib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import cached_property
 from pathlib import Path, PurePosixPath
 
 ROOT = Path(__file__).parents[2]
@@ -75,9 +76,13 @@ def find_stores(root: Path) -> list[str]:
 
 @dataclass(frozen=True)
 class Stages:
-    """`affects` has patterns of stage names for beginnings of paths."""
+    """`affects` has patterns of stage names for beginnings of paths.
+
+    A measurement takes tests as a stage does, but .ci/run never runs it.
+    """
 
     by_name: Mapping[str, Stage]
+    measurements: Mapping[str, Stage]
     stores: Stores
     affects: Mapping[str, Sequence[str]]
     affected_by_anything: Sequence[str]
@@ -86,21 +91,25 @@ class Stages:
     def load(cls, root: Path = ROOT) -> Stages:
         table = tomllib.loads((root / "tests" / "stages.toml").read_text())
         stores = Stores(find_stores(root), **table["stores"])
-        by_name = {}
-        for name, fields in table["stages"].items():
-            tests = [f"tests/{entry}" for entry in fields.get("tests", ())]
-            by_name[name] = Stage(name, fields.get("kinds", ()), tests)
+        by_name = _parse_stages(table["stages"])
         for stage in stores.stages():
             if stage.name in by_name:
                 raise ValueError(f"Remove {stage.name} from tests/stages.toml: it has a folder.")
             by_name[stage.name] = stage
-        return cls(by_name, stores, table["affects"], table["affected_by_anything"])
+        measurements = _parse_stages(table["measurements"])
+        return cls(by_name, measurements, stores, table["affects"], table["affected_by_anything"])
+
+    @cached_property
+    def with_tests(self) -> dict[str, Stage]:
+        """The stages and measurements that take tests."""
+        both = {**self.by_name, **self.measurements}
+        return {name: stage for name, stage in both.items() if stage.tests}
 
     def claim(self, test_id: str, kinds: Collection[str]) -> tuple[str, str] | None:
         """Return the stage of a test, and the entry that decides: the longest that matches."""
         claims = [
             (stage.name, entry)
-            for stage in self.by_name.values()
+            for stage in self.with_tests.values()
             if any(kind in stage.kinds for kind in kinds)
             for entry in stage.tests
             if test_id.startswith(entry)
@@ -129,8 +138,16 @@ class Stages:
         return set(self.by_name)
 
     def _with_tests_in(self, paths: Collection[str]) -> set[str]:
-        stages = self.by_name.values()
+        stages = self.with_tests.values()
         return {stage.name for stage in stages if any(map(stage.may_have_tests_in, paths))}
+
+
+def _parse_stages(table: Mapping[str, Mapping[str, Sequence[str]]]) -> dict[str, Stage]:
+    stages = {}
+    for name, fields in table.items():
+        tests = [f"tests/{entry}" for entry in fields.get("tests", ())]
+        stages[name] = Stage(name, fields.get("kinds", ()), tests)
+    return stages
 
 
 def _scope_of_test_file(path: str) -> str:

@@ -25,6 +25,7 @@ SHORT_TABLE = """\
 affected_by_anything = ["first"]
 stores = { kinds = [], sources = [], shared_with = {} }
 stages = { setup = {}, first = {}, second = {}, third = {} }
+measurements = {}
 affects = {}
 """
 

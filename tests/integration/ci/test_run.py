@@ -22,7 +22,7 @@ def test_all_runs_every_stage_and_its_tests(ci):
 
     assert result.returncode == 0, result.stdout
     assert stages_that("passed", result) == list(STAGES.by_name) == ci.run("--list").stdout.split()
-    own_targets = {"tests": "make test ", "conformance": "make conformance "}
+    own_targets = {"tests": "make test ", "references": "make references "}
     for name, output in started(result).items():
         stage = STAGES.by_name[name]
         if stage.tests:
@@ -78,7 +78,7 @@ def test_touched_prints_and_runs_the_affected_stages(ci):
     ci.commit()
     ci.write("tests/oracle/test_new.py")
     expected = STAGES.affected_by(["tests/docker/attach/test_cuts.py", "tests/oracle/test_new.py"])
-    assert {"docker-attach", "oracle"} <= set(expected)
+    assert {"docker-attach", "references"} <= set(expected)
     assert "docker-rot" not in expected
 
     listed = ci.run("touched", "HEAD~", "--list")

@@ -51,7 +51,7 @@ def test_every_test_has_a_stage(claims):
 @pytest.mark.timeout(600)
 def test_every_entry_selects_a_test(claims):
     """Otherwise, a renamed test would leave the default run unnoticed."""
-    entries = {(name, entry) for name, stage in STAGES.by_name.items() for entry in stage.tests}
+    entries = {(name, entry) for name, stage in STAGES.with_tests.items() for entry in stage.tests}
     unused = entries - set(claims.values())
     assert {entry for _, entry in unused} <= {STORE_TESTS}  # the stores decide which kinds it has
 
@@ -61,6 +61,16 @@ def test_the_option_selects_the_tests_of_a_stage(claims, tmp_path):
     """Both this stage and others have tests in the same folders and files."""
     expected = {test_id for test_id, claim in claims.items() if claim and claim[0] == "docker-rot"}
     assert collect(tmp_path / "one.json", "--stage=docker-rot").keys() == expected
+
+
+@pytest.mark.parametrize("name", STAGES.measurements)
+def test_each_measurement_has_a_documented_command(name):
+    """CI does not run its tests, so nothing else would."""
+    commands = subprocess.check_output(["make", "--dry-run", name], cwd=ROOT, text=True)
+
+    assert f" --stage {name} " in commands
+    assert f"make {name}`" in (ROOT / "docs/results/measurements.md").read_text()
+    assert name not in STAGES.by_name
 
 
 def test_the_changes_name_files_and_stages_that_exist():
@@ -89,7 +99,7 @@ def test_a_shared_file_of_tests_affects_its_whole_folder():
     """The tests of power failures share fixtures with other tests."""
     affected = STAGES.affected_by(["tests/docker/conftest.py"])
     assert {"docker-attach", "docker-power"} <= set(affected)
-    assert "oracle" not in affected
+    assert "references" not in affected
 
 
 @pytest.mark.parametrize(
