@@ -47,32 +47,40 @@ def running(
         server.wait()
 
 
+def rabbitmq_program(name: str) -> str:
+    """The path of one of RabbitMQ's scripts. Those on Debian's path would change the user."""
+    on_path = program(name, "rabbitmq-server")
+    inner = Path("/usr/lib/rabbitmq/bin", name)
+    return str(inner) if inner.exists() else on_path
+
+
+def rabbitmq_variables(folder: str | Path, port: int, *, epmd_port: int) -> dict[str, str]:
+    """The variables of a node whose own processes also talk over loopback only."""
+    return {
+        "HOME": str(folder),
+        "ERL_EPMD_ADDRESS": "127.0.0.1",
+        "ERL_EPMD_PORT": str(epmd_port),
+        "RABBITMQ_NODENAME": f"straybit{port}@localhost",
+        "RABBITMQ_NODE_IP_ADDRESS": "127.0.0.1",
+        "RABBITMQ_NODE_PORT": str(port),
+        "RABBITMQ_DIST_PORT": str(free_port()),
+        "RABBITMQ_MNESIA_BASE": f"{folder}/data",
+        "RABBITMQ_LOG_BASE": f"{folder}/log",
+        "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/plugins",
+        "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": (
+            f"-kernel inet_dist_use_interface {{127,0,0,1}} {FRUGAL}"
+        ),
+    }
+
+
 @contextmanager
 def rabbitmq() -> Iterator[Address]:
-    """A RabbitMQ server, which guest may use; its own processes also talk over loopback only."""
-    script = Path(program("rabbitmq-server", "rabbitmq-server"))
-    inner = Path(
-        "/usr/lib/rabbitmq/bin/rabbitmq-server"
-    )  # Debian's script on the path changes the user
-    names, port, own = free_port(), free_port(), free_port()
+    """A RabbitMQ server, which guest may use."""
+    epmd_port, port = free_port(), free_port()
     with TemporaryDirectory(prefix="straybit-") as folder:
-        env = {
-            "HOME": folder,
-            "ERL_EPMD_ADDRESS": "127.0.0.1",
-            "ERL_EPMD_PORT": str(names),
-            "RABBITMQ_NODENAME": f"straybit{port}@localhost",
-            "RABBITMQ_NODE_IP_ADDRESS": "127.0.0.1",
-            "RABBITMQ_NODE_PORT": str(port),
-            "RABBITMQ_DIST_PORT": str(own),
-            "RABBITMQ_MNESIA_BASE": f"{folder}/data",
-            "RABBITMQ_LOG_BASE": f"{folder}/log",
-            "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/plugins",
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": (
-                f"-kernel inet_dist_use_interface {{127,0,0,1}} {FRUGAL}"
-            ),
-        }
-        with running([program("epmd", "erlang-base")], names, env):
-            with running([str(inner if inner.exists() else script)], port, env) as address:
+        env = rabbitmq_variables(folder, port, epmd_port=epmd_port)
+        with running([program("epmd", "erlang-base")], epmd_port, env):
+            with running([rabbitmq_program("rabbitmq-server")], port, env) as address:
                 yield address
 
 

@@ -115,7 +115,7 @@ def http(files: Path) -> Iterator[Address]:
 
 
 @cache
-def _new_database(user: str | None) -> bytes:
+def new_database(user: str | None) -> bytes:
     """An archive of the folder `data` as initdb leaves it;
     unpacking that takes a fraction of initdb's time.
     """
@@ -148,7 +148,7 @@ def postgres(*more: str, tls: bool = False) -> Iterator[Address]:
             shutil.chown(folder, user)
         run = partial(subprocess.run, check=True, cwd=folder, stdout=subprocess.DEVNULL, user=user)
         control = [program("pg_ctl", "postgresql"), "-D", f"{folder}/data", "-w"]
-        run(["tar", "-xpf", "-"], input=_new_database(user))
+        run(["tar", "-xpf", "-"], input=new_database(user))
         if tls:
             names = [
                 "-keyout",
@@ -190,6 +190,24 @@ def free_port() -> int:
         return port
 
 
+def new_mariadb_data(folder: Path, user: str | None) -> list[str]:
+    """Create MariaDB's data in a folder, and return the options that a server needs for it."""
+    options = [
+        f"--datadir={folder}",
+        "--innodb-log-file-size=4M",
+        "--innodb-buffer-pool-size=16M",
+    ]
+    install = [program("mariadb-install-db", "mariadb-server"), "--no-defaults", *options]
+    subprocess.run(
+        [*install, "--skip-test-db", "--auth-root-authentication-method=normal"],
+        check=True,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        user=user,
+    )
+    return options
+
+
 @contextmanager
 def mariadb(*settings: str) -> Iterator[Address]:
     """A MariaDB server with an empty database `shop`; root may log in without a password."""
@@ -197,21 +215,7 @@ def mariadb(*settings: str) -> Iterator[Address]:
     with TemporaryDirectory(prefix="straybit-") as folder:
         if user is not None:
             shutil.chown(folder, user)
-        data = [
-            f"--datadir={folder}/data",
-            "--innodb-log-file-size=4M",
-            "--innodb-buffer-pool-size=16M",
-        ]
-        install = [
-            program("mariadb-install-db", "mariadb-server"),
-            "--no-defaults",
-            *data,
-            "--skip-test-db",
-        ]
-        run = partial(
-            subprocess.run, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-        )
-        run([*install, "--auth-root-authentication-method=normal"], user=user)
+        data = new_mariadb_data(Path(folder, "data"), user)
         port = free_port()
         options = [
             "--bind-address=127.0.0.1",

@@ -1,0 +1,82 @@
+"""Fetch the servers that Debian lacks into the cache, at their first use."""
+
+import fcntl
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+_POM = """
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>straybit</groupId><artifactId>server</artifactId><version>1</version>
+  <dependencies>{}</dependencies>
+</project>
+"""
+_DEPENDENCY = """
+<dependency><groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version></dependency>
+"""
+
+
+def from_conda(*packages: str) -> Path:
+    """Return the prefix of these packages of conda-forge, each given as `NAME=VERSION`."""
+
+    def install(folder: Path) -> None:
+        options = ["--yes", "--quiet", "--channel", "conda-forge", "--prefix", str(folder)]
+        _run("micromamba", "create", *options, *packages)
+
+    return _cached("+".join(packages), install)
+
+
+def jars_from_maven(*artifacts: str) -> Path:
+    """Return a folder with these jars and their dependencies, each as `GROUP:NAME:VERSION`."""
+
+    def install(folder: Path) -> None:
+        dependencies = [_DEPENDENCY.format(*artifact.split(":")) for artifact in artifacts]
+        folder.mkdir()
+        (folder / "pom.xml").write_text(_POM.format("".join(dependencies)))
+        _maven(folder, "dependency:copy-dependencies")
+
+    return _cached("+".join(artifacts), install)
+
+
+def archive_from_maven(artifact: str) -> Path:
+    """Return a folder with the contents of an archive, given as `GROUP:NAME:VERSION:zip`."""
+
+    def install(folder: Path) -> None:
+        folder.mkdir()
+        _maven(folder, "dependency:unpack", f"-Dartifact={artifact}")
+
+    return _cached(artifact, install)
+
+
+def _cached(name: str, install: Callable[[Path], None]) -> Path:
+    """Install a program unless that was done to the end. Several runs may share the cache."""
+    cache = Path(os.environ.get("STRAYBIT_CACHE") or Path.home() / ".cache/straybit", "servers")
+    cache.mkdir(parents=True, exist_ok=True)
+    folder = cache.resolve() / name.replace("=", "-").replace(":", "-")
+    with Path(f"{folder}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / ".ready").exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            install(folder)
+            (folder / ".ready").touch()
+    return folder
+
+
+def _maven(folder: Path, *arguments: str) -> None:
+    _run("mvn", "--quiet", "--batch-mode", *arguments, "-DoutputDirectory=.", cwd=folder)
+
+
+def _run(name: str, *arguments: str, cwd: Path | None = None) -> None:
+    program = shutil.which(name) or shutil.which(name, path="/usr/local/bin")
+    if program is None:
+        pytest.fail(f"This server is fetched with {name}, which is not on the path. Install it.")
+    result = subprocess.run(
+        [program, *arguments], cwd=cwd, capture_output=True, text=True, check=False
+    )
+    if result.returncode:
+        pytest.fail(f"{name} could not fetch the server:\n{result.stdout}{result.stderr}")
