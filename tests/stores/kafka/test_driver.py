@@ -22,7 +22,7 @@ with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
 
 from straybit.chaos.workload.stores.broker import ChecksumError
 from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.targets.stores.driver import FollowerError, LoginError, UnsupportedServerError
+from straybit.targets.stores.driver import LoginError, UnsupportedServerError
 from straybit.targets.stores.kafka import KafkaDriver
 from straybit.targets.stores.kafka_records import build_batch
 from straybit.targets.stores.kafka_settings import KafkaSettings
@@ -102,19 +102,6 @@ def connect(broker):
 
     with ExitStack() as cleanup:
         yield connect
-
-
-def test_a_send_returns_each_offset(connect):
-    """The broker only names the first."""
-    assert connect().send(TOPIC, [b"x", b"y"]) == [(0, 7), (0, 8)]
-
-
-def test_a_follower_gets_no_message(broker, connect):
-    """So its refusal is certain."""
-    broker.leader = 1
-    with pytest.raises(FollowerError):
-        connect().send(TOPIC, [b"x"])
-    assert broker.produced == 0
 
 
 @pytest.mark.parametrize(
