@@ -16,6 +16,7 @@ def ci(tmp_path):
     return Checkout.create(tmp_path)
 
 
+@pytest.mark.timeout(600)
 def test_all_runs_every_stage_and_its_tests(ci):
     """Each stage calls a program, and those in containers get an engine."""
     result = ci.run("all")
