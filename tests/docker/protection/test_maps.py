@@ -71,7 +71,7 @@ def run_pasted(row, target="compose.yaml", *, runs=1):
 
 
 def test_a_link_with_a_checksum_is_told_from_one_without(check):
-    """Leaving out the files saves the restarts, which take most of a map's time."""
+    """It leaves out the files, for which the nodes would have to restart."""
     rows = check("compose.yaml", "--repeat=node, *P 700*", exits=1, CHECKED="ids")
     assert (places(rows, "protected"), places(rows, "unprotected")) == ({IDS}, {PRICE})
 
