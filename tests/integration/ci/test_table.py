@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 import pytest
-from stages import ROOT, STORE_TESTS, Stages
+from stages import ROOT, Stages
 
 pytestmark = pytest.mark.slow
 
@@ -52,8 +52,7 @@ def test_every_test_has_a_stage(claims):
 def test_every_entry_selects_a_test(claims):
     """Otherwise, a renamed test would leave the default run unnoticed."""
     entries = {(name, entry) for name, stage in STAGES.with_tests.items() for entry in stage.tests}
-    unused = entries - set(claims.values())
-    assert {entry for _, entry in unused} <= {STORE_TESTS}  # the stores decide which kinds it has
+    assert entries - set(claims.values()) == set()
 
 
 @pytest.mark.timeout(600)
