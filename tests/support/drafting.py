@@ -78,13 +78,13 @@ def draft_suite(project, store, *, is_running):
         project.edit("SECRET", re.search(r"&secret (\w+)", text)[1])
 
 
-def run_suite(project, report, *options):
+def run_suite(project, report, *options, command="pytest chaos-tests", has_data=True):
     """Return the output, and each test's status with the outcome and reason of its last trial."""
     shutil.rmtree(report, ignore_errors=True)
-    command = ["pytest", "chaos-tests", f"--straybit-report={report}", *options]
-    output = project.run(shlex.join(command), exit_codes=[0, 1])
+    arguments = shlex.join([f"--straybit-report={report}", *options])
+    output = project.run(f"{command} {arguments}", exit_codes=[0, 1])
     (report / "terminal.txt").write_text(output)
-    assert "no data was checked" not in output
+    assert not (has_data and "no data was checked" in output), output
     assert PASSWORD not in output
 
     result = json.loads((report / "result.json").read_text())

@@ -1,0 +1,22 @@
+"""The two commands on Garage. Its compose file is that of examples/garage."""
+
+import re
+from functools import partial
+
+from drafting import KILL, POWER, draft_suite
+
+from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
+from .._live.s3 import read_objects
+from .._live.witness import Witness
+
+pytestmark = LIVE
+
+
+def test_three_replicas(project):
+    """By default, it does not sync. The witness says whether objects are gone or unreadable."""
+    draft_suite(project, "garage", is_running=False)
+    text = project.compose_file.read_text()
+    key, secret = (re.search(rf"&{name} (\w+)", text)[1] for name in ("key", "secret"))
+    read = partial(read_objects, port=80, key=key, secret=secret, region="garage")
+
+    run_live(project, "garage", Witness(read, ["lb"]), {KILL: PASSES, POWER: AS_WITNESSED})

@@ -1,0 +1,7 @@
+"""Reads the copy of a Kafka broker from its segments."""
+
+from .._live.witness import messages_in
+
+
+def read(node):
+    return messages_in(node.files("/data/kafka", "*/straybit_*/*.log"))

@@ -1,0 +1,20 @@
+"""The two commands on MinIO."""
+
+from drafting import KILL, PASSWORD, POWER, draft_suite
+
+from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
+from .._live.s3 import read_objects
+from .._live.witness import Witness
+
+pytestmark = LIVE
+
+
+def read(node):
+    return read_objects(node, 9000, key="shop", secret=PASSWORD)
+
+
+def test_four_servers(project):
+    """A power failure may undo the last renames."""
+    draft_suite(project, "minio", is_running=False)
+
+    run_live(project, "minio", Witness(read, ["nginx"]), {KILL: PASSES, POWER: AS_WITNESSED})
