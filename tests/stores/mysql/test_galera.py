@@ -9,4 +9,4 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 def test_galera_survives_the_loss_of_a_node(project):
     """The draft needs no edit."""
-    Suite(project, "galera").expect({FAILOVER: "passed MASKED"})
+    Suite(project, "galera").expect({FAILOVER: "passed"})

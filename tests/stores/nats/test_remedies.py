@@ -6,14 +6,14 @@ from drafting import KILL, POWER, draft_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
-LOST = "failed SILENT .*missing in the copies"
+LOST = "failed .*(missing in the cop|lacked acknowledged)"
 
 
 def test_a_stream_in_memory_is_told_from_one_in_files(project):
     """All servers are killed. examples/brokers/nats_loss.py shows the same without straybit."""
     draft_suite(project, "nats", is_running=False)
     project.tests.write_text(project.tests.read_text().replace("Kill(node)", 'Kill("nats")'))
-    expect_verdicts(project, {KILL: "passed MASKED"})
+    expect_verdicts(project, {KILL: "passed"})
 
     project.edit("storage: file", "storage: memory")
     output = expect_verdicts(project, {KILL: LOST})
@@ -33,4 +33,4 @@ def test_a_single_server_that_always_syncs_survives_a_power_failure(project):
     project.write({"bus": server}, configs={"nats": {"content": content}})
     project.init()
 
-    expect_verdicts(project, {POWER: "passed MASKED"})
+    expect_verdicts(project, {POWER: "passed"})

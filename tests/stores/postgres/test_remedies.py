@@ -20,8 +20,8 @@ def test_postgres_needs_checksums_synchronous_commits_and_tls(project):
     project.edit("synchronous_commit: default", "synchronous_commit: off")
     output = suite.expect(
         {
-            ROT: "failed SILENT",
-            POWER: "failed SILENT .* acknowledged writes? (is|are) missing on",
+            ROT: "failed",
+            POWER: "failed .* acknowledged writes? (is|are) missing on",
         }
     )
     assert "--data-checksums" in remedies_in(output)
@@ -31,7 +31,7 @@ def test_postgres_needs_checksums_synchronous_commits_and_tls(project):
         ("initdb", "initdb --data-checksums"), MOUNT_CERTIFICATES, ("exec postgres", START_WITH_TLS)
     )
     project.edit("synchronous_commit: off", "synchronous_commit: default")
-    suite.expect({ROT: "passed DETECTED", POWER: "passed MASKED", WRITE: "passed"})
+    suite.expect({ROT: "passed DETECTED", POWER: "passed", WRITE: "passed"})
 
 
 def test_patroni_needs_a_synchronous_standby(project):

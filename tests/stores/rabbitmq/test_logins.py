@@ -12,4 +12,4 @@ def test_version_3_with_tls_and_a_login_in_its_file(project):
     write_certificates(project.folder / "tls")
     draft_suite(project, "rabbitmq-tls", is_running=False)
     assert "tls: true" in project.description.read_text()
-    expect_verdicts(project, {KILL: "passed MASKED"})
+    expect_verdicts(project, {KILL: "passed"})

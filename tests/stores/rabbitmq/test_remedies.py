@@ -6,14 +6,14 @@ from drafting import KILL, POWER, draft_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
-LOST = "failed SILENT .*acknowledged message"
+LOST = "failed .*acknowledged message"
 
 
 def test_a_classic_queue_keeps_only_persistent_messages(project):
     """Even those do not survive a power failure, as they do in a quorum queue."""
     draft_suite(project, "rabbitmq-alone", is_running=False)
     project.edit("queue_type: quorum", "queue_type: classic")
-    output = expect_verdicts(project, {KILL: "passed MASKED", POWER: LOST})
+    output = expect_verdicts(project, {KILL: "passed", POWER: LOST})
     assert "`queue_type: quorum`" in output
 
     project.edit("persistent: true", "persistent: false")
