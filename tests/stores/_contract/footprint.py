@@ -20,7 +20,7 @@ def a_login_writes_nothing(run: Run) -> None:
 def only_the_data_of_the_run_is_removed(
     run: Run, prepares: Sequence[PrepareWrite], place: Mapping[str, object]
 ) -> None:
-    """The names of two other runs lie just before and after its own."""
+    """Two other runs have the names next to its own. It removes before and after it has written."""
     server = run.server
     stem = f"straybit_{secrets.token_hex(4)[:-1]}"
     earlier, middle, later = (f"{stem}{digit}" for digit in "456")
@@ -34,7 +34,8 @@ def only_the_data_of_the_run_is_removed(
     before = server.inventory()
 
     with closing(Run(server, run.driver_type, middle, **place)) as own:
-        own.connect().remove_data()  # it has written nothing
+        own.connect().remove_data()
+        assert_equal(server.inventory(), before, "a removal must leave the data of others")
         _write_each(own, prepares)
         driver = own.connect()
         if isinstance(driver, LogDriver):

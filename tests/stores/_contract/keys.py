@@ -1,8 +1,9 @@
 """The part of the contract for keys: what each kind of request does."""
 
+from collections.abc import Collection
 from functools import partial
 
-from .checks import assert_equal, error_of
+from .checks import assert_equal, error_of, eventually
 from .drivers import Driver, Kind, UnmetError, text_of
 from .run import Read, Run, Write
 from .samples import MARKED_BYTES, difficult_values, sized
@@ -21,6 +22,17 @@ def _read(driver: Driver, keys: list[str]) -> dict[str, bytes]:
     """A read may show more keys than it was asked for."""
     values = driver.read(keys)
     return {key: values[key] for key in keys if key in values}
+
+
+def _await_keys(run: Run, keys: Collection[str]) -> None:
+    """Wait until both nodes have these keys. The first write may have chosen another leader."""
+
+    def check() -> None:
+        for node in run.server.nodes:
+            missing = set(keys) - run.server.values(node, run.name).keys()
+            assert not missing, f"a write must reach each copy, and {node.name} lacks {missing}"
+
+    eventually(check)
 
 
 def _difficult_pairs(run: Run) -> dict[str, bytes]:
@@ -51,6 +63,7 @@ def read_returns_whole_values(run: Run) -> None:
     assert_equal(_read(reader, [*values]), {}, "a run that has not written has no keys")
     for key, value in values.items():
         writer.add(key, value)
+    _await_keys(run, values)
     assert_equal(_read(reader, [*values, run.key()]), values, "a read must return whole values")
 
 
@@ -59,6 +72,7 @@ def read_finds_each_of_many_keys(run: Run) -> None:
     driver = run.connect()
     for key, value in values.items():
         driver.add(key, value)
+    _await_keys(run, values)
     keys = [run.key(number) for number in range(MANY_KEYS)]
     assert_equal(_read(driver, keys), values, "a read must find each key")
 
@@ -79,6 +93,9 @@ def get_returns_whole_values(run: Run) -> None:
         writer.put(key, value)
         assert_equal(reader.get(key), value, "a read must return whole values")
     assert_equal(reader.get(key[:-1]), None, "the beginning of a key is not that key")
+
+    follower = run.connect(run.follower())
+    eventually(lambda: assert_equal(follower.get(key), value, "each node must answer a read"))
 
 
 def delete_removes_one_key(run: Run) -> None:
@@ -167,7 +184,7 @@ def _prepare_delete(run: Run) -> Write:
     key = run.key()
     with run.preparing() as driver:
         driver.put(key, b"old")
-    run.await_copies(lambda node: key in run.server.values(node, run.name))
+    _await_keys(run, [key])
     return _write(run, lambda driver: driver.delete(key), key, None)
 
 

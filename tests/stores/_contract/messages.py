@@ -106,6 +106,23 @@ def only_an_acknowledgement_drains_a_topic(run: Run) -> None:
     assert_backlog(0, "an acknowledgement must reach the broker")
 
 
+def a_consumer_resumes_after_an_error(run: Run) -> None:
+    topic = run.topic()
+    first = _send(run, [b"first"])
+    consumer = run.connect()
+    assert_equal(_receive(consumer, topic, 1), first, "a consumer must get each message")
+    consumer.acknowledge(topic)
+
+    for relay in run.relays.values():
+        relay.end_connections()
+    (second,) = _send(run, [b"second"])
+
+    def check() -> None:  # the first may come again, if its acknowledgement was lost
+        assert second in consumer.receive(topic), "a consumer must resume after an error"
+
+    eventually(check)
+
+
 def a_removed_topic_is_drained(run: Run) -> None:
     _send(run, [b"first"])
     driver = run.connect()
@@ -136,6 +153,7 @@ EFFECTS = {
     Kind.RECEIVE: [
         receive_returns_whole_messages,
         only_an_acknowledgement_drains_a_topic,
+        a_consumer_resumes_after_an_error,
         a_removed_topic_is_drained,
     ],
     Kind.READ_LOG: [read_log_returns_the_whole_log],

@@ -46,6 +46,10 @@ class Relay:
             self.has_struck = False
             self._bytes_until_delay = after_bytes
 
+    def end_connections(self) -> None:
+        """End the open connections. New ones work."""
+        _shut_down(*self._sockets)
+
     def heal(self) -> None:
         """Drop a fault that has not been applied."""
         with self._lock:
@@ -55,7 +59,7 @@ class Relay:
         """End all connections, and wait for their threads."""
         self._listener.shutdown(socket.SHUT_RDWR)
         self._acceptor.join()
-        _shut_down(*self._sockets)
+        self.end_connections()
         for thread in self._threads:
             thread.join()
         for sock in (self._listener, *self._sockets):

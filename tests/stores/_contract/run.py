@@ -7,7 +7,7 @@ from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from typing import NamedTuple
 
-from .checks import eventually, retry
+from .checks import retry
 from .drivers import Driver, StoreNode, StoreRun, make_key
 from .relay import Relay
 from .server import HOST, Node, Server
@@ -86,15 +86,6 @@ class Run:
                 yield driver
         finally:
             self.addresses = addresses
-
-    def await_copies(self, has_write: Callable[[Node], bool]) -> None:
-        """Wait until each node has a write."""
-
-        def check() -> None:
-            for node in self.server.nodes:
-                assert has_write(node), f"a write must reach each copy, and {node.name} lacks it"
-
-        eventually(check)
 
     def close(self) -> None:
         """Close its drivers and its relays."""

@@ -72,8 +72,11 @@ class SearchServer(KeyServer):
         return {index["index"]: index["docs.count"] for index in indices}
 
     def values(self, node, run):
-        if self.ask("POST", f"/{run}/_refresh") is None:
+        if self.ask("GET", f"/{run}/_settings") is None:
             return {}
+        # The first write does not wait until the replica works.
+        self.ask("GET", f"/_cluster/health/{run}?wait_for_status=green")
+        self.ask("POST", f"/{run}/_refresh")
         result = self.ask("GET", f"/{run}/_search?size=10000&preference=_only_local", node=node)
         hits = result["hits"]["hits"]
         return {hit["_id"]: hit["_source"]["value"].encode("latin-1") for hit in hits}

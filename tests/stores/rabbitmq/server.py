@@ -50,6 +50,7 @@ class Rabbitmq(MessageServer):
             cookie.touch(0o600)
             cookie.write_text(COOKIE)
             own = {**variables[name], "RABBITMQ_CONFIG_FILE": str(config)}
+            own["RABBITMQ_SCHEDULER_BIND_TYPE"] = "u"  # or both would be bound to the first core
             own["RABBITMQ_CTL_ERL_ARGS"] = f"-kernel inet_dist_use_interface {{127,0,0,1}} {FRUGAL}"
             self.add_node(name, port, [rabbitmq_program("rabbitmq-server")], **own)
 
