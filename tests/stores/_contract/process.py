@@ -11,6 +11,7 @@ from pathlib import Path
 import psutil
 
 LOG_LINES = 20
+STOP_S = 60.0
 
 
 @dataclass(eq=False)
@@ -45,6 +46,12 @@ class Process:
         """Return the end of its output."""
         lines = (self.folder / "output").read_text(errors="replace").splitlines()
         return "\n".join(lines[-LOG_LINES:])
+
+    def stop(self, number: signal.Signals) -> None:
+        """Ask it to end with this signal, if it runs, and wait for that."""
+        if self._child is not None:
+            self._child.send_signal(number)
+            self._child.wait(STOP_S)
 
     def kill(self) -> None:
         """End it and its children, if it runs. An orderly stop would take seconds."""

@@ -1,5 +1,6 @@
 """A primary of PostgreSQL with its standby."""
 
+import signal
 import subprocess
 from typing import ClassVar
 
@@ -14,7 +15,6 @@ SETTINGS = {
     "unix_socket_directories": "",
     "fsync": "off",
     "dynamic_shared_memory_type": "mmap",  # a killed server leaves nothing in /dev/shm
-    "shared_memory_type": "mmap",
     "wal_keep_size": "64MB",
     "wal_retrieve_retry_interval": "100ms",
 }
@@ -41,7 +41,9 @@ class Postgres(KeyServer):
         port = free_port()
         settings = {**SETTINGS, "port": port, **more}
         options = [f"--{setting}={value}" for setting, value in settings.items()]
-        return self.add_node(name, port, [program("postgres", "postgresql"), "-Ddata", *options])
+        node = self.add_node(name, port, [program("postgres", "postgresql"), "-Ddata", *options])
+        self.cleanup.callback(node.process.stop, signal.SIGQUIT)  # a kill would leak shared memory
+        return node
 
     def ask(self, node, sql):
         login = {"host": HOST, "port": node.port, "database": "postgres", "ssl_context": False}
