@@ -20,8 +20,8 @@ from .process import Process
 
 HOST = "127.0.0.1"
 NAMES = ("a", "b")
-START_S = 240.0
-"""How long the nodes may take to work together. Two JVMs on a busy machine need a minute."""
+START_S = 480.0
+"""How long the nodes may take to work together. On a busy machine, RabbitMQ needs minutes."""
 
 
 @dataclass(frozen=True, eq=False)
