@@ -99,7 +99,6 @@ class _RecordedTrial(Trial):
     """A trial that has ended, and has no time left to wait for anything."""
 
     _driver = SimpleNamespace(finish_plan=lambda: None)
-    _observer = SimpleNamespace(deadline=lambda *_, **__: _PASSED_DEADLINE)
     _options = SimpleNamespace(raises=True)
 
     def __init__(self, trials: Trials, history: TrialHistory, suspects: Sequence[str]) -> None:
@@ -116,6 +115,10 @@ class _RecordedTrial(Trial):
             flips=tuple(map(Flip.parse, history.flips)),
             damages_files=bool(history.rot),
         )
+
+    @property
+    def _observer(self) -> SimpleNamespace:
+        return SimpleNamespace(history=self.history, deadline=lambda *_, **__: _PASSED_DEADLINE)
 
     def judge(self) -> None:
         """Do what the end of the `with` block does once the system has been observed."""

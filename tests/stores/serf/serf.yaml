@@ -1,4 +1,4 @@
-# Three agents. Without compression, a flipped bit changes exactly the field that it is aimed at.
+# Three agents.
 x-node: &node
   image: straybit-serf:bookworm
   command: serf agent -config-file /etc/serf.json
@@ -16,7 +16,6 @@ configs:
       {
         "interface": "eth0",
         "profile": "local",
-        "enable_compression": false,
         "tags": {"role": "shop"},
         "retry_join": ["agent-1", "agent-2", "agent-3"],
         "retry_interval": "1s",

@@ -4,7 +4,7 @@ import json
 
 from drafting import KILL, draft_suite
 
-from .._live.run import LIVE, PASSES, Expected, run_live
+from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
 from .._live.witness import Witness
 
 pytestmark = LIVE
@@ -14,10 +14,10 @@ STATE = "test_a_changed_state_is_rejected"
 STATE_TEST = """
 
 def test_a_changed_state_is_rejected(cluster):
-    from straybit import BitFlip
+    from straybit import Provoke, Toxic
 
-    flip = BitFlip("serf:serf..7946", message="push_pull", field="agent-2.name", bit=0)
-    with cluster.trial(flip) as trial:  # agents exchange their states every 15 s
+    flip = Toxic("bitflip", "serf:serf..7946", message="push_pull", path="compressed/agent-2.name")
+    with cluster.trial(flip, Provoke("restart", "agent-2")) as trial:
         trial.watch(3)
 """
 
@@ -28,9 +28,12 @@ def read(node):
 
 
 def test_three_agents(project):
-    """The exchange of the whole state has no CRC, so a flip adds a member that does not exist."""
+    """The exchange of the whole state has no CRC, so a flip can add a member that does not exist.
+
+    It is compressed, so the flip may also turn the name into that of another member.
+    """
     witness = Witness(read, AGENTS, state={"members": " ".join(AGENTS).encode()})
     draft_suite(project, "serf", is_running=False)
     project.tests.write_text(project.tests.read_text() + STATE_TEST)
 
-    run_live(project, "serf", witness, {KILL: PASSES, STATE: Expected("failed", ".* holds ")})
+    run_live(project, "serf", witness, {KILL: PASSES, STATE: AS_WITNESSED})
