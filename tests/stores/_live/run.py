@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 import pytest
 from drafting import ROOT, run_suite
+from ruamel.yaml import YAML
 
 from ..recordings import PYTEST, STORES, record
 from .comparison import Claim, find_disagreements
@@ -41,9 +42,13 @@ AS_WITNESSED = None
 
 
 def slow_down(project):
-    """Give each store of the drafted description the `RATE`."""
-    text = project.description.read_text()
-    project.description.write_text(re.sub(r"(?m)^( +)kind: .*", rf"\g<0>\n\1rate: {RATE}", text))
+    """Give each store of the drafted description the `RATE`, unless it has a rate."""
+    yaml = YAML()
+    yaml.preserve_quotes = True
+    description = yaml.load(project.description)
+    for store in description["x-straybit"]["stores"].values():
+        store.setdefault("rate", RATE)
+    yaml.dump(description, project.description)
 
 
 def run_live(project, folder, witness, expected):

@@ -12,7 +12,8 @@ from .witness import reader
 pytestmark = LIVE
 
 LOGIN = ["--user", f"elastic:{PASSWORD}"]
-CURL = ["curl", "--fail", *LOGIN]
+CURL = ["curl", "--silent", "--show-error", "--fail", *LOGIN]
+PATIENTLY = ["--retry", "100", "--retry-delay", "1", "--retry-all-errors"]
 URL = "http://127.0.0.1:9200"
 ASYNC_TEMPLATE = {
     "index_patterns": ["orders-*"],
@@ -25,7 +26,7 @@ def test_one_node(project):
     witness = Witness(reader(*LOGIN), ["search"])
     project.start(prepare(project, "elasticsearch-alone"))
     node = Container(project.name, "search")
-    node.run(*CURL, "--retry", "100", "--retry-delay", "1", "--retry-all-errors", URL)
+    node.run(*CURL, *PATIENTLY, f"{URL}/_cluster/health")
     project.init()
     project.edit("# may_restore", "may_restore")
     slow_down(project)

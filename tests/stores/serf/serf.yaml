@@ -1,4 +1,4 @@
-# Three agents.
+# Three agents. No flipped bit turns the name of one into that of another.
 x-node: &node
   image: straybit-serf:bookworm
   command: serf agent -config-file /etc/serf.json
@@ -6,9 +6,9 @@ x-node: &node
   dns: 127.0.0.1
 
 services:
-  agent-1: {<<: *node, hostname: agent-1}
-  agent-2: {<<: *node, hostname: agent-2}
-  agent-3: {<<: *node, hostname: agent-3}
+  north: {<<: *node, hostname: north}
+  south: {<<: *node, hostname: south}
+  west: {<<: *node, hostname: west}
 
 configs:
   serf:
@@ -17,7 +17,7 @@ configs:
         "interface": "eth0",
         "profile": "local",
         "tags": {"role": "shop"},
-        "retry_join": ["agent-1", "agent-2", "agent-3"],
+        "retry_join": ["north", "south", "west"],
         "retry_interval": "1s",
         "reconnect_interval": "1s"
       }

@@ -4,20 +4,20 @@ import json
 
 from drafting import KILL, draft_suite
 
-from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
+from .._live.run import LIVE, PASSES, Expected, run_live
 from .._live.witness import Witness
 
 pytestmark = LIVE
 
-AGENTS = ["agent-1", "agent-2", "agent-3"]
+AGENTS = ["north", "south", "west"]
 STATE = "test_a_changed_state_is_rejected"
 STATE_TEST = """
 
 def test_a_changed_state_is_rejected(cluster):
     from straybit import Provoke, Toxic
 
-    flip = Toxic("bitflip", "serf:serf..7946", message="push_pull", path="compressed/agent-2.name")
-    with cluster.trial(flip, Provoke("restart", "agent-2")) as trial:
+    flip = Toxic("bitflip", "south:north..7946", message="push_pull", path="compressed/south.name")
+    with cluster.trial(flip, Provoke("restart", "south")) as trial:
         trial.watch(3)
 """
 
@@ -28,12 +28,9 @@ def read(node):
 
 
 def test_three_agents(project):
-    """The exchange of the whole state has no CRC, so a flip can add a member that does not exist.
-
-    It is compressed, so the flip may also turn the name into that of another member.
-    """
+    """The exchange of the whole state has no CRC, so a flip adds a member that does not exist."""
     witness = Witness(read, AGENTS, state={"members": " ".join(AGENTS).encode()})
     draft_suite(project, "serf", is_running=False)
     project.tests.write_text(project.tests.read_text() + STATE_TEST)
 
-    run_live(project, "serf", witness, {KILL: PASSES, STATE: AS_WITNESSED})
+    run_live(project, "serf", witness, {KILL: PASSES, STATE: Expected("failed", ".* holds ")})
