@@ -7,8 +7,6 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import trustme
-
 ROOT = Path(__file__).parents[2]
 STORES = ROOT / "tests" / "stores"
 PASSWORD = "tulip-7Hq2"
@@ -28,6 +26,8 @@ WRITE = "test_a_changed_write_is_not_stored"
 
 
 def write_certificates(folder):
+    import trustme  # `make test` imports this module, and does not install that
+
     folder.mkdir()
     authority = trustme.CA()
     authority.cert_pem.write_to_path(folder / "ca.pem")

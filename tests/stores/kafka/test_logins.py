@@ -1,8 +1,6 @@
 """The draft finds Kafka's listeners and logins."""
 
 import pytest
-import trustme
-from cryptography.hazmat.primitives import serialization
 from drafted_suite import expect_verdicts
 from drafting import FAILOVER, KILL, draft_suite
 
@@ -11,6 +9,10 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
 def write_keystore(folder):
     """Java only reads a key in PKCS #8."""
+    # `make test` collects this file, and installs neither of these.
+    import trustme
+    from cryptography.hazmat.primitives import serialization
+
     folder.mkdir()
     authority = trustme.CA()
     authority.cert_pem.write_to_path(folder / "ca.pem")
