@@ -24,11 +24,11 @@ from straybit.backends.clock import LIVE
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.workload.once.bursts import CLIENTS_PER_NODE
 from straybit.chaos.workload.values import make_key, text_of
+from straybit.stores.driver import Driver
+from straybit.stores.node import StoreNode
 from straybit.targets.cluster import cluster_of
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.start import start_target
-from straybit.targets.stores.driver import Driver
-from straybit.targets.stores.node import StoreNode
 
 PLAIN_WRITES = 8_000
 

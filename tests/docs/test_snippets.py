@@ -124,7 +124,7 @@ def test_the_readme_shows_drafted_tests_and_their_advice():
     for title in titles:
         assert f"def test_{title.replace(' ', '_')}" in "".join(templates.ORDER)
 
-    facts = (ROOT / "harness/straybit/targets/stores/redis.toml").read_text()
+    facts = (ROOT / "harness/straybit/stores/redis/facts.toml").read_text()
     cause, remedy = re.findall(r"(?:Likely cause|To prevent it): ([^.]+)", output.code)
     assert cause in facts
     assert remedy in facts

@@ -135,7 +135,7 @@ def test_the_files_for_the_image_are_there(installed, tmp_path, path):
 
 def test_the_known_stores_are_there(installed, tmp_path):
     """They are files of data inside the package."""
-    program = "import straybit.targets.compose.known.facts as k; print(k.known_stores())"
+    program = "import straybit.stores.catalog as k; print(k.known_stores())"
     assert "PostgreSQL" in call(installed / "python", "-c", program, folder=tmp_path)
 
 

@@ -79,13 +79,13 @@ print("works")
 """,
     ),
     "a store that `init` knows": Row(
-        "harness/straybit/targets/stores/notes.toml",
+        "harness/straybit/stores/notes.toml",
         'name = "Notes"\ngroup = "notes"\n[[roles]]\nname = "servers"\n',
-        "harness/straybit/targets/stores/notes.toml",
+        "harness/straybit/stores/notes.toml",
         "[[roles]]",
         'process = "notesd"',
         """
-from straybit.targets.compose.known.facts import match_roles
+from straybit.stores.roles import match_roles
 
 assert [match.store.name for match in match_roles(["/bin/notesd --port 1"])] == ["Notes"]
 print("works")

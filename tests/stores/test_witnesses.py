@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from straybit.targets.compose.known.facts import known_stores
+from straybit.stores.catalog import known_stores
 
 from ._live.comparison import Claim, find_disagreements
 from ._live.containers import SERVICE, Exit, exits_in

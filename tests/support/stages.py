@@ -57,15 +57,10 @@ class Stores:
         """Return the stores that a file belongs to. A file that all of them share has none."""
         for folder in (STORE_TESTS, *self.sources):
             if path.startswith(folder):
-                owner = self._owner(path.removeprefix(folder))
+                owner = path.removeprefix(folder).partition("/")[0]
                 users = [owner, *self.shared_with.get(owner, ())]
                 return [name for name in self.names if name in users]
         return []
-
-    def _owner(self, path: str) -> str:
-        """Return NAME for `NAME/...`, `NAME.*` and `NAME_*`."""
-        folder, is_in_folder, _ = path.partition("/")
-        return folder if is_in_folder else PurePosixPath(path).stem.partition("_")[0]
 
 
 def find_stores(root: Path) -> list[str]:

@@ -8,7 +8,7 @@ from stages import ROOT, Stages, kinds_of
 pytestmark = pytest.mark.slow
 
 FOLDERS = ("notes", "postgres", "elasticsearch", "opensearch", "_shared")
-SOURCE = "harness/straybit/targets/stores"
+SOURCE = "harness/straybit/stores"
 
 
 @pytest.fixture
@@ -57,7 +57,7 @@ def test_an_entry_takes_a_test_from_its_store(root):
     stages = Stages.load(root)
 
     assert stages.claim("tests/stores/notes/test_live.py::test_it", ["docker"])[0] == "first"
-    assert "first" in stages.affected_by([f"{SOURCE}/notes.py"])
+    assert "first" in stages.affected_by([f"{SOURCE}/notes/driver.py"])
 
 
 def test_the_table_cannot_define_the_stage_of_a_store(root):
@@ -72,13 +72,11 @@ def test_the_table_cannot_define_the_stage_of_a_store(root):
     [
         ("tests/stores/notes/test_live.py", ["notes"]),
         ("tests/stores/notes/histories/kill.json", ["notes"]),
-        ("harness/straybit/stores/notes/driver.py", ["notes"]),
-        (f"{SOURCE}/notes.py", ["notes"]),
-        (f"{SOURCE}/notes.toml", ["notes"]),
-        (f"{SOURCE}/notes_room.py", ["notes"]),
-        (f"{SOURCE}/patroni.py", ["postgres"]),
-        (f"{SOURCE}/elasticsearch.py", ["elasticsearch", "opensearch"]),
-        (f"{SOURCE}/opensearch.toml", ["opensearch"]),
+        (f"{SOURCE}/notes/driver.py", ["notes"]),
+        (f"{SOURCE}/notes/facts.toml", ["notes"]),
+        (f"{SOURCE}/postgres/patroni.py", ["postgres"]),
+        (f"{SOURCE}/elasticsearch/driver.py", ["elasticsearch", "opensearch"]),
+        (f"{SOURCE}/opensearch/facts.toml", ["opensearch"]),
     ],
 )
 def test_a_change_to_one_store_selects_only_its_stages(root, path, stores):
@@ -91,7 +89,7 @@ def test_a_change_to_one_store_selects_only_its_stages(root, path, stores):
     "path",
     [
         f"{SOURCE}/sql.py",
-        f"{SOURCE}/notesbook.py",
+        f"{SOURCE}/notesbook/driver.py",
         "harness/straybit/stores/_shared/sql.py",
         "tests/stores/conftest.py",
         "tests/stores/_shared/notes.py",

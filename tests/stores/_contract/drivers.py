@@ -3,10 +3,10 @@
 from straybit.chaos.workload.stores.broker import Message
 from straybit.chaos.workload.stores.connection import Kind, RefusedError, UnmetError
 from straybit.chaos.workload.values import make_key, message_of, text_of
-from straybit.targets.stores.catalog import driver_for
-from straybit.targets.stores.driver import Driver, FollowerError
-from straybit.targets.stores.log_driver import LogDriver
-from straybit.targets.stores.node import StoreNode, StoreRun
+from straybit.stores.catalog import driver_for
+from straybit.stores.driver import Driver, FollowerError
+from straybit.stores.log_driver import LogDriver
+from straybit.stores.node import StoreNode, StoreRun
 
 __all__ = [
     "Driver",

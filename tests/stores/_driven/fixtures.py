@@ -5,9 +5,9 @@ from contextlib import ExitStack, closing
 import pytest
 
 from straybit.chaos.workload.stores.room import Room
+from straybit.stores.catalog import driver_for
+from straybit.stores.node import StoreNode
 from straybit.targets.compose.evidence.driven_room import StoreInspector
-from straybit.targets.stores.catalog import driver_for
-from straybit.targets.stores.node import StoreNode
 
 
 class Driven:

@@ -5,13 +5,13 @@ from contextlib import ExitStack
 import pytest
 import servers
 
-from straybit.targets.stores.catalog import KINDS, usual_kind
+from straybit.stores.catalog import known_stores
 
 from .fixtures import Driven
 from .steps import explain
 
 
-@pytest.mark.parametrize("kind", sorted(set(map(usual_kind, KINDS))))
+@pytest.mark.parametrize("kind", [store.kind for store in known_stores() if store.kind])
 def test_a_closed_port_is_no_answer(kind):
     """That holds for every driver."""
     with ExitStack() as cleanup:

@@ -17,7 +17,7 @@ from straybit.journal.suite import ERROR
 from straybit.pytest_plugin.reports import CLUSTER_TEST, SUMMARY, UNPROVEN
 from straybit.quoting import gate
 from straybit.report.suite.story import ReportedTest
-from straybit.targets.stores.settings import StoreSettings
+from straybit.stores.settings import StoreSettings
 
 from .context import FOLDER, Context, Expectation, LiveTest, TrialContext
 from .printout import print_test

@@ -8,10 +8,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from straybit import RefusedError
-from straybit.targets.stores.driver import FollowerError, LoginError, ServerError
-from straybit.targets.stores.elasticsearch import ElasticsearchDriver
-from straybit.targets.stores.elasticsearch_settings import ElasticsearchSettings
-from straybit.targets.stores.node import StoreNode, StoreRun
+from straybit.stores.driver import FollowerError, LoginError, ServerError
+from straybit.stores.elasticsearch.driver import ElasticsearchDriver
+from straybit.stores.elasticsearch.settings import ElasticsearchSettings
+from straybit.stores.node import StoreNode, StoreRun
 
 INDEX = "straybit_0"
 DURABILITY = "index.translog.durability"

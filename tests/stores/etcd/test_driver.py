@@ -4,7 +4,7 @@ import math
 
 import servers
 
-from straybit.targets.stores.http import StatusError
+from straybit.stores.http import StatusError
 
 
 def test_a_late_error_is_quoted(driven):

@@ -22,11 +22,11 @@ with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
 
 from straybit.chaos.workload.stores.broker import ChecksumError
 from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.targets.stores.driver import LoginError, UnsupportedServerError
-from straybit.targets.stores.kafka import KafkaDriver
-from straybit.targets.stores.kafka_records import build_batch
-from straybit.targets.stores.kafka_settings import KafkaSettings
-from straybit.targets.stores.node import StoreNode
+from straybit.stores.driver import LoginError, UnsupportedServerError
+from straybit.stores.kafka.driver import KafkaDriver
+from straybit.stores.kafka.records import build_batch
+from straybit.stores.kafka.settings import KafkaSettings
+from straybit.stores.node import StoreNode
 
 TOPIC = "topic"
 FIRST = build_batch([b"zero", b"one"])

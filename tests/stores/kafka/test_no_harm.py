@@ -8,8 +8,8 @@ from drafting import prepare
 
 from straybit import Compose
 from straybit.backends.clock import LIVE
+from straybit.stores.kafka.driver import GroupMember
 from straybit.targets.start import start_target
-from straybit.targets.stores.kafka import GroupMember
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 

@@ -9,10 +9,10 @@ from pika.spec import Basic
 
 from straybit.chaos.workload.stores.broker import Message
 from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.targets.compose.known.facts import store_in
-from straybit.targets.stores.driver import FollowerError, LoginError, UnsupportedServerError
-from straybit.targets.stores.node import StoreNode
-from straybit.targets.stores.rabbitmq import RabbitDriver, RabbitSettings
+from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError
+from straybit.stores.node import StoreNode
+from straybit.stores.rabbitmq.driver import RabbitDriver, RabbitSettings
+from straybit.stores.roles import store_in
 
 LOGIN = [
     spec.Connection.Start(server_properties={}),

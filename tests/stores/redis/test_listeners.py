@@ -3,8 +3,8 @@
 import pytest
 import servers
 
+from straybit.stores.driver import ServerError
 from straybit.targets.compose.evidence import driven_room
-from straybit.targets.stores.driver import ServerError
 
 
 @pytest.mark.parametrize(

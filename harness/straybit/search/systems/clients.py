@@ -12,10 +12,10 @@ from typing import Any, ClassVar
 import redis
 import urllib3
 
-from straybit.targets.stores.etcd import EtcdDriver, EtcdSettings
-from straybit.targets.stores.node import S, StoreNode
-from straybit.targets.stores.postgres import PostgresDriver, PostgresSettings
-from straybit.targets.stores.redis import RedisDriver, RedisSettings
+from straybit.stores.etcd.driver import EtcdDriver, EtcdSettings
+from straybit.stores.node import S, StoreNode
+from straybit.stores.postgres.driver import PostgresDriver, PostgresSettings
+from straybit.stores.redis.driver import RedisDriver, RedisSettings
 
 HOST = "127.0.0.1"
 TIMEOUT_S = 2.0

@@ -17,6 +17,9 @@ from straybit.chaos.workload.values import without_workload
 from straybit.engine.state.lines import BaselineLines
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint, cause_of_exit
+from straybit.stores.facts import KnownStore
+from straybit.stores.references import LoginSource
+from straybit.stores.roles import store_in
 from straybit.target import Exit
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import ContainerGroup
@@ -24,8 +27,6 @@ from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.routes import NodeRoutes
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.description.references import LoginSource
-from straybit.targets.compose.known.facts import KnownStore, store_in
 from straybit.targets.compose.known.programs import command_lines
 from straybit.targets.compose.network.image import proxy_image
 from straybit.targets.compose.network.proxies import ApplicationProxies

@@ -7,8 +7,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from straybit.stores.settings import SECRETS
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.stores.settings import SECRETS
 
 BLANK_COMMAND = "COMMAND"
 BLANK_KEYS = ("KEY", "SECRET")

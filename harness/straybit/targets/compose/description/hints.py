@@ -15,13 +15,13 @@ from straybit.chaos.errors import TargetError
 from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
+from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.description import forms, stores
 from straybit.targets.compose.description.errors import DescriptionError, shown, unknown_key
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.description.source import Source
-from straybit.targets.stores.settings import StoreSettings
 from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"

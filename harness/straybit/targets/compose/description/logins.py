@@ -8,11 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from straybit.stores.settings import TEXTS
 from straybit.targets.compose.description.errors import shown
 from straybit.targets.compose.description.hints import KEY
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.source import Scalar, Source
-from straybit.targets.stores.settings import TEXTS
 
 _SETTINGS = {"stores": TEXTS, "s3": ("access_key", "secret_key")}
 

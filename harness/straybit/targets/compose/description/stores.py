@@ -7,10 +7,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 import msgspec
 
 from straybit.quoting import gate
+from straybit.stores.catalog import driver_for, known_kinds
+from straybit.stores.settings import SECRETS, StoreSettings
 from straybit.targets.compose.description import forms
 from straybit.targets.compose.description.errors import DescriptionError, dotted, shown
-from straybit.targets.stores.catalog import KINDS, driver_for
-from straybit.targets.stores.settings import SECRETS, StoreSettings
 from straybit_faults.names import suggest_alternatives
 
 EXAMPLE = "{cache: {kind: redis, nodes: [redis-1, redis-2]}}"
@@ -53,10 +53,11 @@ def _learn_secrets(given: Mapping[str, object]) -> None:
 
 def _kind_of(given: Mapping[str, object], path: Sequence[str]) -> str:
     kind = str(given.get("kind") or "").lower()
-    if kind not in KINDS:
+    kinds = known_kinds()
+    if kind not in kinds:
         problem = f"has the unknown kind {shown(kind)!r}" if kind else "needs a `kind`"
         raise DescriptionError(
-            f"{dotted(path)} {problem}; {suggest_alternatives(kind, KINDS, 'there are')}. "
+            f"{dotted(path)} {problem}; {suggest_alternatives(kind, kinds, 'there are')}. "
             "Describe any other store with `write` and `read`.",
             [*path, "kind"],
         )

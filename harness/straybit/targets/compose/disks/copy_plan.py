@@ -11,11 +11,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
+from straybit.stores.facts import KnownStore
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.links import Model, find_links
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.disks.scope import Dependencies, replica_sets
-from straybit.targets.compose.known.facts import KnownStore
 
 Points = Mapping[str, Collection[str]]
 """Mount points by service."""

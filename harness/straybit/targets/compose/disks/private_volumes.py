@@ -9,12 +9,12 @@ from straybit.backends import BackendError
 from straybit.backends.containers.covers import Covers
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian
+from straybit.stores.roles import match_roles
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import stops
 from straybit.targets.compose.disks.private_disks import PrivateDisks
-from straybit.targets.compose.known.facts import match_roles
 from straybit_faults.disk.private.protocol import DiskNeeds
 
 

@@ -13,10 +13,10 @@ from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.full_copy import OUTRUN, LoggedLine
 from straybit.chaos.workload.stores.replication import ReplicationLog
 from straybit.chaos.workload.stores.store import Store
+from straybit.stores.facts import FullCopyFacts
+from straybit.stores.log_driver import LogDriver
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.known.facts import FullCopyFacts
 from straybit.targets.compose.node_names import container_of
-from straybit.targets.stores.log_driver import LogDriver
 
 
 class DrivenLog(ReplicationLog):

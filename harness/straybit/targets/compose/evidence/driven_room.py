@@ -11,8 +11,8 @@ from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.chaos.workload.stores.room import Inspection
-from straybit.targets.stores.driver import Driver, LoginError, ServerError
-from straybit.targets.stores.listeners import Listener
+from straybit.stores.driver import Driver, LoginError, ServerError
+from straybit.stores.listeners import Listener
 
 PATIENCE_S = 15.0
 """How long the nodes may take to tell, for the first time, whether writing is safe."""

@@ -23,22 +23,21 @@ from straybit.chaos.workload.stores.pool import ConnectionPool
 from straybit.chaos.workload.stores.room import Room
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.quoting import gate
+from straybit.stores.broker import BrokerDriver
+from straybit.stores.catalog import driver_for, facts_for
+from straybit.stores.driver import Driver, FollowerError
+from straybit.stores.log_driver import LogDriver
+from straybit.stores.node import StoreNode, StoreRun
+from straybit.stores.references import LoginSource, UnresolvedError, resolve
+from straybit.stores.settings import SECRETS, StoreSettings
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
-from straybit.targets.compose.description.references import LoginSource, UnresolvedError, resolve
 from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 from straybit.targets.compose.evidence.login_errors import explain_login
-from straybit.targets.compose.known.facts import known_stores
 from straybit.targets.compose.node_names import container_of, node_of
-from straybit.targets.stores.broker import BrokerDriver
-from straybit.targets.stores.catalog import driver_for, replicates_one_log, usual_kind
-from straybit.targets.stores.driver import Driver, FollowerError
-from straybit.targets.stores.log_driver import LogDriver
-from straybit.targets.stores.node import StoreNode, StoreRun
-from straybit.targets.stores.settings import SECRETS, StoreSettings
 
 PROBE_TIMEOUT_S = 3.0
 """The time limit of a question about a node."""
@@ -56,6 +55,7 @@ class DrivenStore:
         self.is_temporary = False
         """Whether straybit has created its containers and volumes, and will remove them."""
         self._services = services
+        self._facts = facts_for(settings.kind)
         self._driver = driver_for(settings.kind)
         self._run: StoreRun[Any] = StoreRun()
         self._pool = ConnectionPool(self._connect)
@@ -217,7 +217,7 @@ class DrivenStore:
             self._connect_workload,
             keeps_data_s=self._services.hints.keeps_data_s,
             takes_long_values=True,
-            replicates_one_log=replicates_one_log(settings.kind),
+            replicates_one_log=self._facts.replicates_one_log,
             load=Load(settings.rate, settings.max_megabytes),
             advice=dict.fromkeys([Kind.SCAN, Kind.GET, Kind.RECEIVE], advice),
             room=self._room,
@@ -229,12 +229,9 @@ class DrivenStore:
         return store
 
     def _log_of(self, store: Store) -> DrivenLog | None:
-        for known in known_stores():
-            if known.full_copy and known.kind == usual_kind(self.settings.kind):
-                return DrivenLog(
-                    store, known.full_copy, services=self._services, is_temporary=self.is_temporary
-                )
-        return None
+        if (facts := self._facts.full_copy) is None:
+            return None
+        return DrivenLog(store, facts, services=self._services, is_temporary=self.is_temporary)
 
     def why_no_copy_test(self) -> str:
         """Return what speaks against a drafted test of a full copy, in a store that has those."""

@@ -11,6 +11,7 @@ from functools import partial
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.chaos.steady import await_no_problems
+from straybit.stores.driver import LoginError, UnsupportedServerError
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description import blanks
 from straybit.targets.compose.description.hints import Hints, hints_as_written
@@ -18,7 +19,6 @@ from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import find_conflicts, first_programs, refuse
 from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.stores.driver import LoginError, UnsupportedServerError
 
 INSTALL_TIMEOUT_S = 5.0
 """How long a container may take to get a program, which its own command may be installing."""

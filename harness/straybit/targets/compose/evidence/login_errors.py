@@ -6,13 +6,13 @@ from collections.abc import Mapping
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.workload.recorder import describe_error
-from straybit.targets.stores.driver import (
+from straybit.stores.driver import (
     FollowerError,
     LoginError,
     UnsupportedServerError,
     has_answered,
 )
-from straybit.targets.stores.settings import StoreSettings
+from straybit.stores.settings import StoreSettings
 
 
 def explain_login(store: str, settings: StoreSettings, errors: Mapping[str, OSError]) -> str:

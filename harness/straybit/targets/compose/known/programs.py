@@ -11,8 +11,10 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine
 from straybit.chaos.steady import await_no_problems
+from straybit.stores.catalog import known_stores
+from straybit.stores.facts import KnownStore
+from straybit.stores.roles import has_process, store_in
 from straybit.targets.compose.containers.group import READY_S, ContainerGroup
-from straybit.targets.compose.known.facts import KnownStore, has_process, known_stores, store_in
 
 JOB_S = 30.0
 """How long another container of a store may take to form the cluster, or to copy its data."""

@@ -14,9 +14,10 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.stores import stores_by_service
 from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import TrialHistory
-from straybit.targets.compose.known.facts import KnownStore, Weakness, has_process, store_in
+from straybit.stores.facts import KnownStore, Weakness
+from straybit.stores.roles import has_process, store_in
+from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.network.traffic import without_port
-from straybit.targets.stores.settings import StoreSettings
 
 _UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
 

@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterator
 from straybit.backends.signals import is_stopping
 from straybit.chaos.errors import TargetError
 from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
+from straybit.stores.references import UnresolvedError, resolve
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import KEY, S3Hint
 from straybit.targets.compose.description.links import published_ports
-from straybit.targets.compose.description.references import UnresolvedError, resolve
 from straybit.targets.compose.network.traffic import TEST, link_name
 from straybit_faults.proxy.address import format_address
 

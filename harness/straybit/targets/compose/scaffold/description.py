@@ -10,9 +10,9 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
+from straybit.stores.facts import KnownStore
 from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
 from straybit.targets.compose.description.hints import FOR_KEY, KEY, S3Hint
-from straybit.targets.compose.known.facts import KnownStore
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
     SeenCluster,

@@ -7,13 +7,13 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from straybit.backends.containers.containers import service_of
+from straybit.stores.roles import match_roles
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.scope import replica_sets
 from straybit.targets.compose.disks.volumes import ForeignMount
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.known.facts import match_roles
 from straybit.targets.compose.scaffold import s3_tryout
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,

@@ -11,7 +11,8 @@ from msgspec.structs import replace
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.workload.stores.broker import QUEUE_KINDS
 from straybit.chaos.workload.stores.connection import Kind
-from straybit.targets.compose.known.facts import RECOVERY_BUDGET_S, DataFiles, FailoverMode
+from straybit.stores.catalog import driver_for
+from straybit.stores.facts import RECOVERY_BUDGET_S, DataFiles, FailoverMode
 from straybit.targets.compose.network.seen_flips import as_source, frequent_flips
 from straybit.targets.compose.network.survey import LinkSurvey
 from straybit.targets.compose.network.traffic import TEST, link_name
@@ -19,7 +20,6 @@ from straybit.targets.compose.node_names import NodeNames
 from straybit.targets.compose.scaffold import templates
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.seen import ROUTINE_S, SeenApplication, SeenCluster
-from straybit.targets.stores.catalog import driver_for
 from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.wire import FieldClass
 

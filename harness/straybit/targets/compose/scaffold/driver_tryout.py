@@ -17,25 +17,22 @@ from straybit.chaos.workload.discovery import survey_broker
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.values import value_of
+from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError
+from straybit.stores.facts import KnownStore
+from straybit.stores.logins import existing_places, find_logins, search_configs
+from straybit.stores.references import LoginSource, resolve
+from straybit.stores.roles import RoleMatch, has_process
+from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.references import LoginSource, resolve
 from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.evidence.driven_store import DrivenStore
-from straybit.targets.compose.known.facts import KnownStore, RoleMatch, has_process
 from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.scaffold.configs import find_configs
 from straybit.targets.compose.scaffold.listeners import ports_to_try
-from straybit.targets.compose.scaffold.logins import (
-    existing_places,
-    find_configs,
-    find_logins,
-    search_configs,
-)
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
 from straybit.targets.compose.scaffold.seen import TriedStore
 from straybit.targets.compose.session import Say
-from straybit.targets.stores.driver import FollowerError, LoginError, UnsupportedServerError
-from straybit.targets.stores.settings import StoreSettings
 
 _Named = tuple[str, StoreSettings]
 _Result = tuple[TriedStore, DrivenStore | None]

@@ -14,13 +14,14 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
+from straybit.stores.logins import search_configs
+from straybit.stores.roles import RoleMatch, match_roles
 from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.mistakes import first_programs
 from straybit.targets.compose.evidence.first_try import missing_programs
-from straybit.targets.compose.known.facts import RoleMatch, match_roles
-from straybit.targets.compose.scaffold.logins import find_configs, search_configs
+from straybit.targets.compose.scaffold.configs import find_configs
 
 START_TIMEOUT_S = 30.0
 """How long to repeat each step that fails, since the cluster may still be forming."""

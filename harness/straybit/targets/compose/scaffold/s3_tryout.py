@@ -17,13 +17,14 @@ from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.chaos.workload.s3_clients import CHECKSUMS
 from straybit.chaos.workload.values import PADDING_BYTES, body_of, make_key, value_of
+from straybit.stores.logins import with_configs
+from straybit.stores.roles import RoleMatch
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.hints import S3Hint
 from straybit.targets.compose.description.links import published_ports
-from straybit.targets.compose.known.facts import RoleMatch
 from straybit.targets.compose.network.s3_endpoints import endpoint_of
-from straybit.targets.compose.scaffold.logins import find_configs, with_configs
+from straybit.targets.compose.scaffold.configs import find_configs
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
 from straybit.targets.compose.scaffold.seen import TriedEndpoint
 from straybit.targets.compose.session import Say
@@ -69,7 +70,7 @@ def with_known_keys(
         configs = find_configs(services, match.store, [service])
         for keys in match.store.s3_keys or ():
             keys_from = service if keys.secret_key.startswith("$") else ""
-            settings = replace(keys, port=hint.port, region=hint.region, keys_from=keys_from)
+            settings = replace(hint, anonymous=keys.anonymous, keys_from=keys_from)
             access_keys = with_configs(keys.access_key, configs)
             secret_keys = with_configs(keys.secret_key, configs)
             for access_key, secret_key in zip(access_keys, secret_keys, strict=True):

@@ -8,16 +8,11 @@ from functools import cached_property
 
 from straybit.backends.containers.containers import service_of
 from straybit.engine.capture.messages import CapturedMessage
+from straybit.stores.facts import FailoverMode, KnownStore, StoreRole
+from straybit.stores.roles import RoleMatch, has_process
+from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.description.hints import Hints, S3Hint
-from straybit.targets.compose.known.facts import (
-    FailoverMode,
-    KnownStore,
-    RoleMatch,
-    StoreRole,
-    has_process,
-)
 from straybit.targets.compose.network.traffic import TEST, link_ends
-from straybit.targets.stores.settings import StoreSettings
 
 ROUTINE_S = 3.0
 """Messages that were sent for a shorter time, such as those of a join, may never come again."""

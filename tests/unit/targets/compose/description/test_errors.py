@@ -6,8 +6,8 @@ import pytest
 
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
+from straybit.stores.catalog import driver_for
 from straybit.targets.compose.description.hints import FILES_KEY, Hints, S3Hint, hints_in
-from straybit.targets.stores.catalog import driver_for
 
 TEXTS = ["redis://:aq7x@db", "root:aq7x", "client -p aq7x", "password=aq7x"]
 SHAPES = [

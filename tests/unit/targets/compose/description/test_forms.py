@@ -5,10 +5,10 @@ from typing import Literal, get_args, get_origin
 import pytest
 
 from straybit.chaos.errors import TargetError
+from straybit.stores.catalog import driver_for, known_kinds
 from straybit.targets.compose.description.forms import field_types
 from straybit.targets.compose.description.hints import Hints, hints_in
 from straybit.targets.compose.description.stores import parse_store
-from straybit.targets.stores.catalog import KINDS, driver_for
 
 BOOLEANS = {"yes": True, "On": True, "TRUE": True, "No": False, "off": False, "false": False}
 
@@ -25,7 +25,7 @@ def read(kind, key, value):
     return getattr(parse_store("db", {"kind": kind, key: value}), key)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", known_kinds())
 def test_every_choice_works_in_any_case(kind):
     """A number may also be a text, as when it comes from a variable."""
     for key, choices, _ in settings_of(kind):
@@ -34,7 +34,7 @@ def test_every_choice_works_in_any_case(kind):
             assert {read(kind, key, spelling) for spelling in spellings} == {choice}
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", known_kinds())
 def test_every_boolean_may_be_a_word(kind):
     """A word that is also a choice, as `on` is for PostgreSQL, stays that choice."""
     for key, choices, is_boolean in settings_of(kind):
@@ -43,7 +43,7 @@ def test_every_boolean_may_be_a_word(kind):
             assert read(kind, key, word) == expected
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", known_kinds())
 def test_a_refusal_lists_every_choice(kind):
     """It does not repeat the wrong value."""
     for key, choices, _ in settings_of(kind):

@@ -7,8 +7,8 @@ import pytest
 
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
+from straybit.stores.references import LoginSource, resolve
 from straybit.targets.compose.description.hints import Hints, hints_in
-from straybit.targets.compose.description.references import LoginSource, resolve
 
 
 def described(stores, **more):

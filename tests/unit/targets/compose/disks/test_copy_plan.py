@@ -2,9 +2,9 @@
 
 import pytest
 
+from straybit.stores.roles import store_in
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.copy_plan import CopyPlan
-from straybit.targets.compose.known.facts import store_in
 
 FOLDER = {"type": "bind", "source": "/shop/data", "target": "/data"}
 VOLUME = {"type": "volume", "source": "plain", "target": "/data"}

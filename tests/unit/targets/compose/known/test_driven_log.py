@@ -7,10 +7,9 @@ import pytest
 
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.workload.stores.store import Store
+from straybit.stores.catalog import driver_for, known_stores
+from straybit.stores.log_driver import LogDriver
 from straybit.targets.compose.evidence.driven_log import DrivenLog
-from straybit.targets.compose.known.facts import known_stores
-from straybit.targets.stores.catalog import driver_for
-from straybit.targets.stores.log_driver import LogDriver
 
 FACTS = {store.kind: store.full_copy for store in known_stores() if store.full_copy}
 SYNCED = "MASTER <-> REPLICA sync: Finished with success"

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from straybit.engine.capture.messages import CapturedMessage
+from straybit.stores.roles import match_roles
 from straybit.targets.compose.description.hints import Hints, S3Hint
 from straybit.targets.compose.description.stores import parse_store
-from straybit.targets.compose.known.facts import match_roles
 from straybit.targets.compose.network.traffic import link_nodes
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.draft import SuiteDraft

@@ -1,0 +1,173 @@
+"""etcd 3.4 and newer, through the JSON gateway on its client port."""
+
+from __future__ import annotations
+
+import json
+import re
+from base64 import b64decode, b64encode
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from http.client import HTTPConnection
+from typing import Any, ClassVar, Literal
+
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit
+from straybit.stores.driver import ABSENT_KEY, BATCH, FollowerError, LoginError, ranges_of
+from straybit.stores.http import HttpDriver, HttpReply, StatusError, exchange
+from straybit.stores.log_driver import LogDriver
+from straybit.stores.settings import StoreSettings
+
+TOKEN_LIFETIME_S = 60.0
+"""A connection logs in again after resting this long. By default, a token lasts for 5 minutes."""
+
+_QUOTA = re.compile(rb"(?m)^etcd_server_quota_backend_bytes (\S+)")
+
+
+class EtcdSettings(StoreSettings, frozen=True, kw_only=True):
+    """As for etcdctl, `user` may also be `NAME:PASSWORD`."""
+
+    user: str = ""
+    password: str = ""
+    consistency: Literal["linearizable", "serializable"] = "linearizable"
+
+    default_port = 2379
+    durability: ClassVar[Mapping[str, str]] = {
+        "consistency": "or serializable, which lets each member answer alone"
+    }
+
+
+class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
+    """Each member takes writes, and passes them on to the leader."""
+
+    settings_type = EtcdSettings
+    # etcd has no other reason to find our requests invalid. At its quota, it fails a stored put.
+    refusals: ClassVar[Mapping[int, type[RefusedError]]] = dict.fromkeys(
+        [400, 401, 403], LoginError
+    )
+    max_idle_s = TOKEN_LIFETIME_S
+    max_batch = BATCH
+
+    def _open(self) -> HTTPConnection:
+        connection = super()._open()
+        self._headers: dict[str, str] = {}
+        name, _, password = self.settings.user.partition(":")
+        if name:
+            login = json.dumps({"name": name, "password": self.settings.password or password})
+            reply = exchange(connection, "POST", "/v3/auth/authenticate", login.encode(), {})
+            self._headers["Authorization"] = _result_in(reply)["token"]
+        return connection
+
+    def ask(self, path: str, request: object = None) -> Any:  # noqa: ANN401 - JSON
+        """POST a request to a path, or GET it."""
+        self._connected()
+        method, body = ("GET", None) if request is None else ("POST", json.dumps(request).encode())
+        try:
+            with self._reply(method, path, body, self._headers) as reply:
+                return _result_in(reply)
+        except LoginError:
+            self._disconnect()  # the token may have expired
+            raise
+
+    def _key(self, key: str) -> str:
+        return _encode(f"{self.run.name}/{key}".encode())
+
+    def _range(self, first: str, last: str) -> dict[str, str]:
+        return {"key": self._key(first), "range_end": self._key(f"{last}~")}
+
+    def put(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        self.ask("/v3/kv/put", {"key": self._key(key), "value": _encode(value)})
+
+    def add_many(self, values: Mapping[str, bytes]) -> None:
+        """See Connection."""
+        puts = [{"key": self._key(key), "value": _encode(value)} for key, value in values.items()]
+        if len(puts) == 1:
+            self.ask("/v3/kv/put", puts[0])
+        else:
+            self.ask("/v3/kv/txn", {"success": [{"request_put": put} for put in puts]})
+
+    def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
+        """See Connection."""
+        condition = {"target": "CREATE", "create_revision": "0"}
+        if expected is not None:
+            condition = {"target": "VALUE", "value": _encode(expected)}
+        put = {"request_put": {"key": self._key(key), "value": _encode(value)}}
+        transaction = {"compare": [{"key": self._key(key), **condition}], "success": [put]}
+        if not self.ask("/v3/kv/txn", transaction).get("succeeded"):
+            raise UnmetError("the key has another value")
+
+    def delete(self, key: str) -> None:
+        """See Connection."""
+        self.ask("/v3/kv/deleterange", {"key": self._key(key)})
+
+    def get(self, key: str) -> bytes | None:
+        """See Connection."""
+        is_local = self.settings.consistency == "serializable"
+        return self._values({"key": self._key(key), "serializable": is_local}).get(key)
+
+    def read(self, keys: Collection[str]) -> dict[str, bytes]:
+        """See Connection."""
+        values = {}
+        for first, last in ranges_of(keys):
+            values.update(self._values({**self._range(first, last), "serializable": True}))
+        return values
+
+    def _values(self, request: Mapping[str, object]) -> dict[str, bytes]:
+        values = {}
+        for pair in self.ask("/v3/kv/range", request).get("kvs", ()):
+            key = b64decode(pair.get("key", "")).decode(errors="replace").partition("/")[2]
+            values[key] = b64decode(pair.get("value", ""))
+        return values
+
+    def require_leader(self) -> None:
+        """See Connection."""
+        status = self.ask("/v3/maintenance/status", {})
+        if status.get("leader") != status["header"]["member_id"]:
+            raise FollowerError
+
+    def require_health(self) -> None:
+        """See Driver. The member checks its alarms, and makes a read that needs a quorum."""
+        self.ask("/health")
+
+    def remove_data(self) -> None:
+        """See Driver."""
+        self.ask("/v3/kv/deleterange", self._range("", ""))
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver. At its quota, the cluster takes no writes until an operator steps in."""
+        with self._reply("GET", "/metrics", None, {}) as reply:
+            quota = _QUOTA.search(reply.body)
+        if quota is None:
+            raise RefusedError("its /metrics do not show --quota-backend-bytes")
+        used = int(self.ask("/v3/maintenance/status", {})["dbSize"])
+        if (size := int(float(quota[1]))) > 0:  # a negative one turns it off
+            yield Limit("--quota-backend-bytes", size, used)
+
+    def keeps_data_in_memory(self) -> bool:
+        """See Driver. That is its index of all revisions, and the end of its log."""
+        return True
+
+    def log_end(self) -> int:
+        """See LogDriver."""
+        return int(self.ask("/v3/maintenance/status", {})["raftIndex"])
+
+    def write_filler(self) -> int:
+        """See LogDriver. This is an entry of Raft, but unlike a put, it leaves no revision."""
+        self.delete(ABSENT_KEY)
+        return 0
+
+
+def _encode(data: bytes) -> str:
+    return b64encode(data).decode()
+
+
+def _result_in(reply: HttpReply) -> Any:  # noqa: ANN401 - JSON
+    if reply.status == 200:
+        return json.loads(reply.body)
+    message = reply.body.decode(errors="replace").strip()
+    with suppress(ValueError, KeyError, TypeError):
+        message = json.loads(message)["message"]
+    raise StatusError(reply.status, message)
+
+
+DRIVER = EtcdDriver

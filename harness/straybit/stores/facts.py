@@ -1,0 +1,178 @@
+"""The facts about stores. The `facts.toml` in a store's folder is one `KnownStore`.
+
+Commands are Jinja templates. Besides a store's own variables, they can use these:
+`program`, `service`, `config_file`, `client`, `count` for the number of nodes with the role,
+and `keepers` for those with data.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from straybit.chaos.checkers.data.protocol import Risk
+
+RECOVERY_BUDGET_S = 30
+
+
+class DataFiles(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One kind of file, for a test of bit rot. `name` tells that from the tests of other kinds.
+
+    `path` is an argument of `BitRot`. `check` is set if the node always logs such damage.
+    """
+
+    name: str = ""
+    path: str = ""
+    check: str = ""
+
+
+class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One kind of node, with its commands for x-straybit, and `notes` on them for the user.
+
+    A node has the first role whose `process` matches the start of a command line, without the
+    program's folder, and whose `reply` is in the output of `login`. Named groups become variables.
+    If the pattern `not_in_config` is in one of its configuration files, it has a later role.
+
+    A role that keeps data has `files`. With `needs_flush`, even a stop may not write them.
+    A role without data may still have a vote in elections.
+    """
+
+    name: str
+    process: str
+    login: str = ""
+    reply: str = ""
+    not_in_config: str = ""
+    healthy: str = ""
+    state: str = ""
+    traffic: str = ""
+    notes: dict[str, str] = {}
+    files: tuple[DataFiles, ...] = ()
+    needs_flush: bool = False
+    has_vote: bool = False
+
+
+class FailoverMode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A way in which a store replaces its leader by itself.
+
+    It applies if `process` is in a command line of some node, and if at least `min_voters` nodes
+    keep data or have a vote. Without `has_leader`, all nodes must be equal.
+    If it needs a coordinator, `lease_s` is how long a leader lasts without that.
+    `ports` has further settings for the driver, each with the places in which to look for it.
+    """
+
+    process: str = ""
+    min_voters: int = 3
+    has_leader: bool = True
+    recovery_budget_s: int = RECOVERY_BUDGET_S
+    lease_s: int = 0
+    ports: dict[str, tuple[str, ...]] = {}
+
+
+class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The usual `cause` of a `risk` after one of these `faults`. It may bring the risks `also`.
+
+    It applies if `process` is in a command line of some node, and the driver has these `settings`.
+    `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
+    """
+
+    faults: tuple[str, ...]
+    risk: Risk
+    cause: str
+    also: tuple[Risk, ...] = ()
+    process: str = ""
+    settings: dict[str, str | int | bool] = {}
+    manual: str = ""
+    remedy: str = ""
+
+
+class FullCopyFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How a node catches up without the log. The store's driver must be a `LogDriver`.
+
+    These are patterns for a node's output:
+    `receipt` says that it has installed a full copy.
+    `refusal` says that it cannot catch up. Set it only if the store does not repair that by itself.
+    `dropped` has the `position` up to which it has dropped its log, if the driver cannot ask.
+    `greeting` comes with each start, at the level of the others, and may have the log's `size`.
+
+    `init` drafts a test for at least `min_nodes`, whose logs have at most the `quick_size`.
+    `advice` says how to make them shorter. `ReplicationLog` describes the other members.
+    """
+
+    receipt: str
+    advice: str
+    refusal: str = ""
+    dropped: str = ""
+    greeting: str = ""
+    quick_size: int = 0
+    min_nodes: int = 2
+    clients: int = 1
+    max_in_flight: int = 0
+
+
+class S3Keys(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The places of a login for S3. With `anonymous`, requests are not signed."""
+
+    access_key: str = ""
+    secret_key: str = ""
+    anonymous: bool = False
+
+
+class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A store. `group` names its nodes, and `writes` tells the user what its commands send.
+
+    A store with a `kind` has a driver, which serves the roles that have `files`.
+    A description may also ask for it by one of the `other_kinds`.
+    `libraries` has the minimum versions that it needs beyond those that straybit is installed with.
+    The driver tries each of the `logins`. A setting may list alternatives, and is left out if no
+    node has any of them. Without its password or token, the whole login is left out.
+    In these and in `s3_keys`, `CONFIG` stands for each path that `config` finds in a command line.
+    A login with `ACCOUNT` is tried for each name that the pattern `accounts` finds in those files.
+    Its port is the variable `port`, or else in the first of the container's `port_variables`.
+    If the pattern `listeners` finds a list of `NAME://HOST:PORT` in those files, each is tried.
+    `variables` are patterns for the command line, whose named groups replace the `defaults`.
+    `client` becomes the first of the `clients` with which the command `login` succeeds.
+    `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
+    `message_check` is the one of the `checks` that logs a wrong checksum in a routine message.
+    Set `is_linearizable` only if the store documents that for its driver's defaults.
+    Set `replicates_one_log` only if all replicas of some data apply the same writes in one order.
+    Raise `recovery_budget_s` if the default timers of the store need more.
+    With `can_coordinate`, other stores may elect their leaders in it.
+
+    The remaining facts are about its public images.
+    Before a container starts, `mention` finds the store in its image's name or in its command.
+    `first_start` finds a temporary server, or another step of an entry point, in a command line.
+    The variables `offline` keep it from calling its makers.
+    `client_logs` is the folder in which its client logs the commands.
+    If it plans by the free space, its private disks get up to `disk_room_gb`.
+    """
+
+    name: str
+    group: str
+    roles: tuple[StoreRole, ...]
+    writes: str = ""
+    kind: str = ""
+    other_kinds: tuple[str, ...] = ()
+    libraries: dict[str, str] = {}
+    logins: tuple[dict[str, str | tuple[str, ...]], ...] = ()
+    config: str = ""
+    accounts: str = ""
+    listeners: str = ""
+    port_variables: tuple[str, ...] = ()
+    variables: tuple[str, ...] = ()
+    defaults: dict[str, str] = {}
+    clients: tuple[str, ...] = ("",)
+    login: str = ""
+    s3_keys: tuple[S3Keys, ...] | None = None
+    checks: dict[str, str] = {}
+    message_check: str = ""
+    is_linearizable: bool = False
+    replicates_one_log: bool = False
+    recovery_budget_s: int = RECOVERY_BUDGET_S
+    can_coordinate: bool = False
+    failovers: tuple[FailoverMode, ...] = ()
+    weaknesses: tuple[Weakness, ...] = ()
+    full_copy: FullCopyFacts | None = None
+    mention: str = ""
+    first_start: str = ""
+    offline: dict[str, str] = {}
+    client_logs: str = ""
+    disk_room_gb: int = 0

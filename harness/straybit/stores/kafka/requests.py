@@ -1,0 +1,195 @@
+"""The requests of Kafka's driver, in versions that all brokers since 2.4 have.
+
+Each function raises the library's exception for an error code. A group has the name of its topic.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from kafka import errors
+from kafka.protocol.admin import (
+    CreateTopicsRequest,
+    DeleteGroupsRequest,
+    DeleteTopicsRequest,
+    DescribeConfigsRequest,
+    DescribeGroupsRequest,
+    ListGroupsRequest,
+)
+from kafka.protocol.consumer import FetchRequest, ListOffsetsRequest, OffsetFetchRequest
+from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
+from kafka.protocol.producer import ProduceRequest
+
+from straybit.stores.kafka.channel import Channel
+from straybit.stores.kafka.records import PARTITION
+
+PAGE_BYTES = 1 << 20
+
+_BROKER_RESOURCE = 4
+_CONSUMER, _ANY_REPLICA = -1, -2
+_LATEST, _EARLIEST = -1, -2
+
+
+class Placement(NamedTuple):
+    """The brokers of a partition, by id."""
+
+    leader: int | None
+    replicas: Sequence[int]
+    in_sync: Sequence[int]
+
+
+class ClusterView(NamedTuple):
+    """What one broker believes. `hosts` has the advertised host of each live broker, by id."""
+
+    cluster_id: str
+    hosts: Mapping[int, str]
+    placement: Placement | None
+
+
+def describe_cluster(channel: Channel, topic: str | None = None) -> ClusterView:
+    """Return the brokers, and the placement of a topic if it exists."""
+    topics = [MetadataRequest.MetadataRequestTopic(name=topic)] if topic else []
+    request = MetadataRequest(version=7, topics=topics, allow_auto_topic_creation=False)
+    response = channel.ask(request)
+    placement = None
+    for entry in response.topics:
+        with suppress(errors.UnknownTopicOrPartitionError):
+            _check(entry.error_code)
+            (partition,) = entry.partitions
+            leader = partition.leader_id if partition.leader_id >= 0 else None
+            placement = Placement(leader, partition.replica_nodes, partition.isr_nodes)
+    hosts = {broker.node_id: broker.host for broker in response.brokers}
+    return ClusterView(response.cluster_id, hosts, placement)
+
+
+def find_own_id(channel: Channel, ids: Collection[int]) -> int | None:
+    """Return which of these brokers answers. Each describes only its own configuration."""
+    resources = [
+        DescribeConfigsRequest.DescribeConfigsResource(
+            resource_type=_BROKER_RESOURCE, resource_name=str(id_), configuration_keys=["broker.id"]
+        )
+        for id_ in ids
+    ]
+    for result in channel.ask(DescribeConfigsRequest(version=2, resources=resources)).results:
+        with suppress(errors.InvalidRequestError):
+            _check(result.error_code)
+            return int(result.resource_name)
+    return None
+
+
+def create_topic(
+    channel: Channel, topic: str, *, copies: int, configs: Mapping[str, str], timeout_ms: int
+) -> None:
+    """Ask the controller for a topic with one partition, unless it exists."""
+    creatable = CreateTopicsRequest.CreatableTopic
+    pairs = [creatable.CreatableTopicConfig(name=name, value=configs[name]) for name in configs]
+    entry = creatable(
+        name=topic, num_partitions=1, replication_factor=copies, assignments=[], configs=pairs
+    )
+    request = CreateTopicsRequest(version=4, topics=[entry], timeout_ms=timeout_ms)
+    (result,) = channel.ask(request).topics
+    with suppress(errors.TopicAlreadyExistsError):
+        _check(result.error_code, result.error_message)
+
+
+def delete_topic(channel: Channel, topic: str, *, timeout_ms: int) -> None:
+    """Ask the controller to delete a topic, if it exists."""
+    request = DeleteTopicsRequest(version=3, topic_names=[topic], timeout_ms=timeout_ms)
+    with suppress(errors.UnknownTopicOrPartitionError):
+        _check(channel.ask(request).responses[0].error_code)
+
+
+def produce(channel: Channel, topic: str, *, batch: bytes, acks: int, timeout_ms: int) -> int:
+    """Append a batch, and return its first offset."""
+    partition = ProduceRequest.TopicProduceData.PartitionProduceData(index=PARTITION, records=batch)
+    entry = ProduceRequest.TopicProduceData(name=topic, partition_data=[partition])
+    request = ProduceRequest(version=8, acks=acks, timeout_ms=timeout_ms, topic_data=[entry])
+    (result,) = channel.ask(request).responses[0].partition_responses
+    _check(result.error_code, result.error_message)
+    return int(result.base_offset)
+
+
+def fetch(channel: Channel, topic: str, *, offset: int) -> tuple[bytes, int]:
+    """Return batches and the high watermark. A follower answers from its own copy (KIP-392)."""
+    partition = FetchRequest.FetchTopic.FetchPartition(
+        partition=PARTITION, fetch_offset=offset, partition_max_bytes=PAGE_BYTES
+    )
+    entry = FetchRequest.FetchTopic(topic=topic, partitions=[partition])
+    response = channel.ask(FetchRequest(version=11, replica_id=_CONSUMER, topics=[entry]))
+    _check(response.error_code)
+    if not response.responses:
+        raise OSError("a quota of the broker delays the read")
+    (result,) = response.responses[0].partitions
+    _check(result.error_code)
+    return bytes(result.records or b""), result.high_watermark
+
+
+def first_offset(channel: Channel, topic: str) -> int:
+    """Return where the copy of any replica begins."""
+    return _list_offset(channel, topic, timestamp=_EARLIEST, replica_id=_ANY_REPLICA)
+
+
+def end_offset(channel: Channel, topic: str) -> int:
+    """Return the leader's high watermark. A new leader fails until that is current (KIP-207)."""
+    return _list_offset(channel, topic, timestamp=_LATEST, replica_id=_CONSUMER)
+
+
+def _list_offset(channel: Channel, topic: str, *, timestamp: int, replica_id: int) -> int:
+    partition = ListOffsetsRequest.ListOffsetsTopic.ListOffsetsPartition(
+        partition_index=PARTITION, timestamp=timestamp
+    )
+    entry = ListOffsetsRequest.ListOffsetsTopic(name=topic, partitions=[partition])
+    request = ListOffsetsRequest(version=5, replica_id=replica_id, topics=[entry])
+    (result,) = channel.ask(request).topics[0].partitions
+    _check(result.error_code)
+    return int(result.offset)
+
+
+def find_coordinator(channel: Channel, topic: str) -> int:
+    """Return the broker that coordinates the group."""
+    response = channel.ask(FindCoordinatorRequest(version=2, key=topic))
+    if response.error_code == errors.CoordinatorNotAvailableError.errno:
+        raise OSError(
+            "no broker coordinates the consumer group; "
+            "check offsets.topic.replication.factor if that lasts"
+        )
+    _check(response.error_code)
+    return int(response.node_id)
+
+
+def committed_offset(channel: Channel, topic: str) -> int:
+    """Ask the coordinator where the group would resume."""
+    entry = OffsetFetchRequest.OffsetFetchRequestTopic(name=topic, partition_indexes=[PARTITION])
+    response = channel.ask(OffsetFetchRequest(version=5, group_id=topic, topics=[entry]))
+    _check(response.error_code)
+    (result,) = response.topics[0].partitions
+    _check(result.error_code)
+    return max(0, int(result.committed_offset))
+
+
+def groups_on(channel: Channel, prefix: str) -> list[str]:
+    """Return the groups of this coordinator with a member that names a topic with this prefix."""
+    listing = channel.ask(ListGroupsRequest(version=2))
+    _check(listing.error_code)
+    names = [group.group_id for group in listing.groups]
+    groups = channel.ask(DescribeGroupsRequest(version=2, groups=names)).groups
+    return [
+        group.group_id
+        for group in groups
+        if any(prefix.encode() in bytes(member.member_metadata) for member in group.members)
+    ]
+
+
+def delete_group(channel: Channel, topic: str) -> None:
+    """Ask the coordinator to delete the group. One that has a dead member expires by itself."""
+    request = DeleteGroupsRequest(version=1, groups_names=[topic])
+    with suppress(errors.GroupIdNotFoundError, errors.NonEmptyGroupError):
+        _check(channel.ask(request).results[0].error_code)
+
+
+def _check(code: int, message: str | None = None) -> None:
+    if code:
+        error_type = errors.for_code(code)
+        raise error_type(message) if message else error_type()

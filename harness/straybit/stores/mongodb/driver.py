@@ -1,0 +1,263 @@
+"""MongoDB, alone or as a replica set."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from typing import Any, ClassVar, Literal
+
+import pymongo
+from pymongo import collection, errors
+from pymongo.read_concern import ReadConcern
+
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.stores.driver import (
+    Driver,
+    FollowerError,
+    LoginError,
+    batches_of,
+    before_sending,
+)
+from straybit.stores.listeners import Listener
+from straybit.stores.settings import DEFAULT, Count, StoreSettings
+
+_Document = dict[str, Any]
+_Client = pymongo.MongoClient[_Document]
+
+
+class _ExistsError(RefusedError):
+    """The collection exists already."""
+
+
+_REFUSALS: dict[int, type[RefusedError]] = {
+    **dict.fromkeys([13, 18], LoginError),
+    **dict.fromkeys([10107, 13435, 13436], FollowerError),
+    48: _ExistsError,
+    11000: UnmetError,  # a duplicate key
+}
+"""By the error's code. A primary that steps down during a write reports another one."""
+_UNCOMPRESSED = {"wiredTiger": {"configString": "block_compressor=none"}}
+"""Bit rot must find the values in the files."""
+_WORKING_STATES = {"PRIMARY", "SECONDARY", "ARBITER"}
+_WIDE_CURSORS: list[_Document] = [
+    {"$currentOp": {"allUsers": True, "idleCursors": True}},
+    {"$match": {"cursor.originatingCommand.aggregate": 1}},
+]
+"""Finds the open cursors on a whole database, which change streams are among."""
+
+
+class MongodbSettings(StoreSettings, frozen=True, kw_only=True):
+    """The names are those of a connection string. `auth_source` is the database of the user."""
+
+    user: str = ""
+    password: str = ""
+    auth_source: str = "admin"
+    database: str = "straybit"
+    w: Literal["default", "majority"] | Count = "default"
+    journal: Literal["default"] | bool = "default"
+    read_concern: Literal["default", "local", "majority", "linearizable"] = "default"
+    read_preference: Literal["primary", "nearest"] = "primary"
+
+    default_port = 27017
+    login_names = ("user", "password", "auth_source")
+    durability: ClassVar[Mapping[str, str]] = {
+        "w": "or majority, or a number",
+        "journal": "or true, false",
+        "read_concern": "or local, majority, linearizable",
+        "read_preference": "or nearest, which lets secondaries answer",
+    }
+
+
+class MongodbDriver(Driver[MongodbSettings, _Client]):
+    """Each client talks to one member, and so needs none of the names that the members announce."""
+
+    settings_type = MongodbSettings
+    server_errors = (errors.OperationFailure, errors.NotPrimaryError)
+    _has_collection = False
+
+    def _open(self) -> _Client:
+        self.node.open_socket(self.timeout_s).close()  # the library would wait for a closed port
+        settings = self.settings
+        timeout_ms = int(self.timeout_s * 1000)
+        options: dict[str, Any] = {
+            "directConnection": True,
+            "retryWrites": False,
+            "retryReads": False,
+            "serverMonitoringMode": "poll",
+            **dict.fromkeys(["connectTimeoutMS", "socketTimeoutMS"], timeout_ms),
+            "serverSelectionTimeoutMS": timeout_ms,
+        }
+        concern = {"w": settings.w, "journal": settings.journal}
+        options |= {name: value for name, value in concern.items() if value != DEFAULT}
+        if settings.user:
+            options |= {"username": settings.user, "password": settings.password}
+            options["authSource"] = settings.auth_source
+        with ExitStack() as files:
+            if settings.tls:
+                options |= {"tls": True, "tlsInsecure": True}
+            if self.node.identity:
+                options["tlsCertificateKeyFile"] = files.enter_context(self.node.identity_file())
+            client = _Client(*self.node.address(), **options)
+        self._cleanup.callback(client.close)
+        client.admin.command("ping")
+        self._has_collection = False
+        return client
+
+    def _as_refusal(self, error: Exception) -> RefusedError | None:
+        details = getattr(error, "details", None)
+        # An error about the write concern comes after the write, whatever its code is.
+        if not isinstance(details, Mapping) or "writeConcernError" in details:
+            return None
+        is_before_write = details.get("ok") == 0 or isinstance(error, errors.WriteError)
+        refusal = _REFUSALS.get(details.get("code", 0)) if is_before_write else None
+        return refusal(self._explain(error)) if refusal else None
+
+    def _explain(self, error: Exception) -> str:
+        details = getattr(error, "details", None)
+        message = details.get("errmsg") if isinstance(details, Mapping) else None
+        return message or super()._explain(error).partition(" (configured timeouts")[0]
+
+    def _admin(self, command: str) -> _Document:
+        with self._request() as client:
+            return client.admin.command(command)
+
+    @contextmanager
+    def _collection(self) -> Iterator[collection.Collection[_Document]]:
+        with self._request() as client:
+            yield client[self.settings.database][self.run.name]
+
+    # -- writes ------------------------------------------------------------------------------------
+
+    @contextmanager
+    def _writing(self) -> Iterator[collection.Collection[_Document]]:
+        self._connected()
+        if not self._has_collection:
+            with before_sending():
+                self._create_collection()
+        try:
+            with self._collection() as documents:
+                yield documents
+        except FollowerError:
+            self._has_collection = False
+            raise
+
+    def _create_collection(self) -> None:
+        self.require_leader()  # after a refusal, the library would wait for its next look
+        try:
+            with self._request() as client:
+                database = client[self.settings.database]
+                # By default, this would wait for a majority, even if the collection exists.
+                options = {"storageEngine": _UNCOMPRESSED, "writeConcern": {"w": 1}}
+                database.command({"create": self.run.name, **options})
+        except _ExistsError:
+            pass
+        self._has_collection = True
+
+    def add(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        with self._writing() as documents:
+            documents.insert_one({"_id": key, "value": value})
+
+    def put(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        with self._writing() as documents:
+            documents.replace_one({"_id": key}, {"value": value}, upsert=True)
+
+    def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
+        """See Connection."""
+        if expected is None:
+            self.add(key, value)
+            return
+        with self._writing() as documents:
+            result = documents.replace_one({"_id": key, "value": expected}, {"value": value})
+            if not result.matched_count:
+                raise UnmetError("the key has another value")
+
+    def delete(self, key: str) -> None:
+        """See Connection."""
+        with self._writing() as documents:
+            documents.delete_one({"_id": key})
+
+    def remove_data(self) -> None:
+        """See Driver."""
+        with self._collection() as documents:
+            documents.drop()
+
+    # -- reads -------------------------------------------------------------------------------------
+
+    def get(self, key: str) -> bytes | None:
+        """See Connection."""
+        return self._wherever(lambda member: member._get_here(key))
+
+    def _get_here(self, key: str) -> bytes | None:
+        settings = self.settings
+        if settings.read_preference == "primary":  # a direct connection would ignore that
+            self.require_leader()
+        level = None if settings.read_concern == DEFAULT else settings.read_concern
+        with self._collection() as documents:
+            found = documents.with_options(read_concern=ReadConcern(level)).find_one(key)
+            return None if found is None else _value_in(found)
+
+    def read(self, keys: Collection[str]) -> dict[str, bytes]:
+        """See Connection."""
+        values = {}
+        for batch in batches_of(keys):
+            with self._collection() as documents:
+                own_copy = documents.with_options(read_concern=ReadConcern("local"))
+                for found in own_copy.find({"_id": {"$in": batch}}, batch_size=len(batch) + 1):
+                    values[found["_id"]] = _value_in(found)
+        return values
+
+    # -- the node ----------------------------------------------------------------------------------
+
+    def require_leader(self) -> None:
+        """See Connection."""
+        member = self._admin("isMaster")  # MongoDB 4.2 may not know `hello`
+        if member.get("isreplicaset"):
+            raise FollowerError(
+                "its replica set is not initiated. Run rs.initiate(), by hand or in a job, "
+                "and then draft the suite in a new folder"
+            )
+        if not member["ismaster"]:
+            host = member.get("primary", "").rpartition(":")[0]
+            raise FollowerError("it is not the primary", host=host)
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver. A change stream on `admin` watches every database."""
+        with self._request() as client:
+            cursors = list(client.admin.aggregate(_WIDE_CURSORS))
+        commands = [cursor["cursor"]["originatingCommand"] for cursor in cursors]
+        databases = {one["$db"] for one in commands if "$changeStream" in one["pipeline"][0]}
+        if "admin" in databases:
+            effect = "a change stream on all databases would get straybit's documents"
+            yield Listener("admin", effect, "Let it watch only your own databases")
+        if (own := self.settings.database) in databases:
+            effect = f"a change stream on the database {own} would get straybit's documents"
+            yield Listener(own, effect, "Set `database` to another one")
+
+    def require_candidacy(self) -> None:
+        """See Driver."""
+        if self._admin("isMaster").get("passive"):
+            raise FollowerError("its priority is 0")
+
+    def flush(self) -> None:
+        """See Driver. A member waits 15 s before it shuts down, so it is killed before that."""
+        self._admin("fsync")
+
+    def require_health(self) -> None:
+        """See Driver."""
+        if len(self.run.nodes) == 1:
+            self.require_leader()
+            return
+        states = [member["stateStr"] for member in self._admin("replSetGetStatus")["members"]]
+        if "PRIMARY" not in states or not _WORKING_STATES.issuperset(states):
+            raise OSError(f"its members are {', '.join(states)}")
+
+
+def _value_in(document: _Document) -> bytes:
+    """A document that damage has given another form has a wrong value, and is no failed read."""
+    value = document.get("value")
+    return bytes(value) if isinstance(value, bytes) else repr(document).encode()
+
+
+DRIVER = MongodbDriver

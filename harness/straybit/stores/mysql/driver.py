@@ -1,0 +1,215 @@
+"""MySQL and MariaDB: alone, with replicas, or under Galera."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, ClassVar, Literal
+
+import pymysql
+
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit, Unit
+from straybit.stores.driver import FollowerError, LoginError, before_sending
+from straybit.stores.settings import DEFAULT, Count, StoreSettings
+from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
+
+ROLE_LIFETIME_S = 0.1
+"""For how long a node counts as a primary before it is asked again."""
+
+
+class _SyntaxError(RefusedError):
+    """The server's version does not know the statement."""
+
+
+_REFUSALS: dict[int, type[RefusedError]] = {
+    **dict.fromkeys([1044, 1045, 1130, 1142, 1227, 1698], LoginError),
+    **dict.fromkeys([1046, 1049, 1146], NoTableError),
+    **dict.fromkeys([1290, 1836], FollowerError),
+    1047: RefusedError,  # Galera is not ready
+    1062: UnmetError,  # a duplicate key
+    1064: _SyntaxError,
+}
+"""By the error's number. A deadlock is left out, since Galera may report one for a commit."""
+_CLIENT_ERRORS = range(2000, 3000)
+"""The numbers of the library's own errors, such as a lost connection."""
+_OWN_CONNECTIONS = """
+SELECT count(*) FROM information_schema.processlist WHERE user = substring_index(user(), '@', 1)
+"""
+
+
+class MysqlSettings(StoreSettings, frozen=True, kw_only=True):
+    """Without a `database`, the run creates one. `wsrep_sync_wait` is set for each session."""
+
+    user: str = "root"
+    password: str = ""
+    database: str = ""
+    wsrep_sync_wait: Literal["default"] | Count = "default"
+
+    default_port = 3306
+    durability: ClassVar[Mapping[str, str]] = {
+        "wsrep_sync_wait": "only for Galera; with 1, a read waits for earlier commits"
+    }
+
+
+class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
+    """A replica would take the writes of root, and never pass them on, so it is sent none.
+
+    Filters of replication judge a row by its table, but a statement by the session's database.
+    If a replica got the rows without the CREATE TABLE, it would stop. So a session that changes
+    anything uses the table's database, and names no other.
+    """
+
+    settings_type = MysqlSettings
+    on_conflict = "ON DUPLICATE KEY UPDATE value = VALUES(value)"
+    _leads_until = 0.0
+    _uses_database = False
+
+    def _open(self) -> pymysql.Connection[Any]:
+        settings = self.settings
+        connection = pymysql.connect(
+            user=settings.user,
+            password=settings.password.encode(),  # as text, it would be sent in Latin-1
+            autocommit=True,
+            read_timeout=self.timeout_s,
+            write_timeout=self.timeout_s,
+            ssl=self.node.tls_context if settings.tls else None,
+            ssl_disabled=not settings.tls,
+            defer_connect=True,
+        )
+        connection.connect(self._open_socket(starts_tls_later=True))
+        self._cleanup.callback(connection.close)
+        if settings.wsrep_sync_wait != DEFAULT:
+            connection.query(f"SET wsrep_sync_wait = {settings.wsrep_sync_wait}")
+        self._leads_until = 0.0
+        self._uses_database = False
+        return connection
+
+    def _as_refusal(self, error: Exception) -> RefusedError | None:
+        refusal = _REFUSALS.get(_number_of(error))
+        return refusal(self._explain(error)) if refusal else None
+
+    def _is_answer(self, error: Exception) -> bool:
+        number = _number_of(error)
+        return bool(number) and number not in _CLIENT_ERRORS
+
+    def _explain(self, error: Exception) -> str:
+        has_message = isinstance(error, pymysql.MySQLError) and error.args
+        return str(error.args[-1]) if has_message else super()._explain(error)
+
+    def ask(self, sql: str) -> SqlResult:
+        """See SqlDriver."""
+        with self._request() as connection, connection.cursor() as cursor:
+            changed = cursor.execute(sql)
+            return SqlResult(cursor.fetchall(), changed)
+
+    # -- the table ---------------------------------------------------------------------------------
+
+    @property
+    def _table(self) -> str:
+        return self.run.name
+
+    @property
+    def _table_to_read(self) -> str:
+        return f"{self._database}.{self._table}"
+
+    @property
+    def _database(self) -> str:
+        name = (self.settings.database or self.run.name).replace("`", "``")
+        return f"`{name}`"
+
+    def _use_database(self) -> None:
+        self.ask(f"USE {self._database}")
+        self._uses_database = True
+
+    def _bytes(self, value: bytes) -> str:
+        return f"x'{value.hex()}'"
+
+    def _change(self, sql: str) -> int:
+        with before_sending():
+            self._connected()
+            if time.monotonic() >= self._leads_until:
+                self.require_leader()
+                self._leads_until = time.monotonic() + ROLE_LIFETIME_S
+            if not self._uses_database:
+                with suppress(NoTableError):  # the change then creates it
+                    self._use_database()
+        return super()._change(sql)
+
+    def _create_table(self) -> None:
+        if not self.settings.database:
+            self.ask(f"CREATE DATABASE IF NOT EXISTS {self.run.name}")
+        self._use_database()
+        columns = "name varchar(64) CHARACTER SET latin1 PRIMARY KEY, value mediumblob"
+        self.ask(f"CREATE TABLE IF NOT EXISTS {self._table} ({columns})")
+
+    def remove_data(self) -> None:
+        """See Driver."""
+        with suppress(NoTableError):
+            self._use_database()
+            self.ask(f"DROP TABLE IF EXISTS {self._table}")
+        if not self.settings.database:
+            self.ask(f"DROP DATABASE IF EXISTS {self.run.name}")
+
+    # -- the node ----------------------------------------------------------------------------------
+
+    def require_leader(self) -> None:
+        """See Connection."""
+        if self._sources() or self.ask("SELECT @@read_only").rows[0][0] not in (0, "OFF"):
+            raise FollowerError("it is a replica")
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver."""
+        ((most, most_per_user),) = self.ask("SELECT @@max_connections, @@max_user_connections").rows
+        ((_, connected),) = self.ask("SHOW GLOBAL STATUS LIKE 'Threads_connected'").rows
+        yield Limit("max_connections", most, int(connected), Unit.CONNECTIONS)
+        if most_per_user > 0:
+            ((own,),) = self.ask(_OWN_CONNECTIONS).rows
+            yield Limit("max_user_connections", most_per_user, own, Unit.CONNECTIONS)
+
+    def require_health(self) -> None:
+        """See Driver."""
+        count = len(self.run.nodes)
+        galera = {row[0]: row[1] for row in self.ask("SHOW STATUS LIKE 'wsrep%'").rows}
+        if int(galera.get("wsrep_cluster_size", 0)) or galera.get("wsrep_provider_name"):
+            state = galera["wsrep_cluster_status"], galera["wsrep_local_state_comment"]
+            if state != ("Primary", "Synced") or int(galera["wsrep_cluster_size"]) < count:
+                size = f"{galera['wsrep_cluster_size']} of {count} nodes"
+                raise OSError(f"Galera is {' and '.join(state)}, with {size}")
+        elif sources := self._sources():
+            for source in sources:
+                threads = {name: source[name] for name in source if name.endswith("_Running")}
+                if set(threads.values()) != {"Yes"}:
+                    error = source["Last_SQL_Error"] or source["Last_IO_Error"]
+                    raise OSError(f"it does not replicate: {error or 'its threads are stopped'}")
+        elif count > 1 and not self._has_replica():
+            raise OSError("it has no replica")
+
+    def _sources(self) -> list[dict[str, Any]]:
+        """The older statement is gone in MySQL 8.4, and the newer one came with 8.0.22."""
+        try:
+            with suppress(_SyntaxError):
+                return self._records("SHOW REPLICA STATUS")
+            return self._records("SHOW SLAVE STATUS")
+        except LoginError:
+            if len(self.run.nodes) == 1 and self.settings.database:
+                return []  # the owner of one database may not ask
+            raise
+
+    def _has_replica(self) -> bool:
+        processes = self._records("SHOW PROCESSLIST")
+        return any(process["Command"].startswith("Binlog Dump") for process in processes)
+
+    def _records(self, sql: str) -> list[dict[str, Any]]:
+        with self._request() as connection, connection.cursor(pymysql.cursors.DictCursor) as cursor:
+            cursor.execute(sql)
+            return list(cursor.fetchall())
+
+
+def _number_of(error: Exception) -> int:
+    number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
+    return number if isinstance(number, int) else 0
+
+
+DRIVER = MysqlDriver

@@ -1,0 +1,81 @@
+"""What a driver is given: one node of a store, and the way to it."""
+
+from __future__ import annotations
+
+import secrets
+import socket
+import ssl
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from dataclasses import KW_ONLY, dataclass, field
+from functools import cached_property
+from tempfile import NamedTemporaryFile
+from typing import Generic, TypeVar
+
+from straybit.chaos.workload.stores.broker import Topics
+from straybit.stores.settings import StoreSettings
+
+S = TypeVar("S", bound=StoreSettings)
+
+
+@dataclass(eq=False)
+class StoreRun(Generic[S]):
+    """What all connections to one store share during one run."""
+
+    name: str = field(default_factory=lambda: f"straybit_{secrets.token_hex(4)}")
+    """The prefix, table or collection of everything that the run writes."""
+    nodes: list[StoreNode[S]] = field(default_factory=list)
+    partitions: set[int] = field(default_factory=set)
+    """The parts of a sharded store that have got writes."""
+
+    def __post_init__(self) -> None:
+        self.topics = Topics(self.name)
+
+
+def _refuse_command(_command: str, _timeout_s: float) -> str:
+    raise OSError("this node is in no container")
+
+
+@dataclass(eq=False)
+class StoreNode(Generic[S]):
+    """One server. `address` returns where it is right now, and raises OSError if it is down."""
+
+    name: str
+    settings: S
+    address: Callable[[], tuple[str, int]]
+    run: StoreRun[S] = field(default_factory=StoreRun)
+    _: KW_ONLY
+    incarnation: Callable[[], object] = int
+    """Returns a value that changes with each exit and start."""
+    hosts: Callable[[], Collection[str]] = tuple
+    """Returns the names and addresses by which its peers may know it."""
+    address_of: Callable[[int], tuple[str, int]] = lambda port: ("127.0.0.1", port)
+    """Like `address`, for another port of its host."""
+    identity: bytes = field(default=b"", repr=False)
+    """The certificate and key of a client, as PEM."""
+    execute: Callable[[str, float], str] = _refuse_command
+    """Runs a shell command beside the server, with a timeout in seconds. Raises OSError."""
+
+    def open_socket(self, timeout_s: float) -> socket.socket:
+        """Return a new connection without TLS. Raises OSError."""
+        sock = socket.create_connection(self.address(), timeout_s)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return sock
+
+    @cached_property
+    def tls_context(self) -> ssl.SSLContext:
+        """A context that shows the `identity`, and verifies nothing. Raises OSError."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+        if self.identity:
+            with self.identity_file() as path:
+                context.load_cert_chain(path, password=lambda: b"")  # never ask the terminal
+        return context
+
+    @contextmanager
+    def identity_file(self) -> Iterator[str]:
+        """Yield the path of a private file with the `identity`. OpenSSL takes nothing else."""
+        with NamedTemporaryFile(prefix="straybit-", buffering=0) as file:
+            file.write(self.identity)
+            yield file.name

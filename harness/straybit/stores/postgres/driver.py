@@ -1,0 +1,266 @@
+"""PostgreSQL, alone or with standbys."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from typing import ClassVar, Literal
+
+import pg8000.native
+from pg8000.exceptions import DatabaseError
+
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit, Unit
+from straybit.chaos.workload.stores.replication import EndlessLogError
+from straybit.stores.driver import FollowerError, LoginError
+from straybit.stores.listeners import Listener
+from straybit.stores.log_driver import LogDriver
+from straybit.stores.postgres import patroni
+from straybit.stores.settings import DEFAULT, Port, StoreSettings
+from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
+
+_REFUSALS: dict[str, type[RefusedError]] = {
+    "23505": UnmetError,  # a duplicate key
+    "25006": FollowerError,  # a read-only transaction
+    "28": LoginError,
+    "3D000": LoginError,  # no such database
+    "40001": RefusedError,  # a serialization failure
+    "40P01": RefusedError,  # a deadlock
+    "42501": LoginError,  # no permission
+    "42P01": NoTableError,
+    "42": RefusedError,  # the statement was not accepted
+}
+"""By SQLSTATE or its class. Any other error may have come after the commit."""
+
+# A link counts as streaming for a minute after it was cut, so look at the time of the last reply.
+# Without the role pg_monitor, a user sees only whether there is a link.
+_IS_STREAMING = """
+SELECT coalesce(status = 'streaming', true) FROM pg_stat_wal_receiver
+UNION SELECT bool_and(state IS NULL OR state = 'streaming' AND
+    now() - reply_time < current_setting('wal_receiver_status_interval')::interval + '3 s')
+FROM pg_stat_replication WHERE NOT pg_is_in_recovery()
+"""
+_ENDLESS_SLOTS = """
+SELECT slot_name FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL
+    AND coalesce(current_setting('max_slot_wal_keep_size', true), '-1') = '-1'
+"""
+# A file's name begins with its timeline, which a failover changes.
+_FILES_UP_TO = """
+SELECT name FROM pg_ls_waldir()
+WHERE length(name) = 24 AND substr(name, 9) <= substr(pg_walfile_name('{lsn}'), 9) COLLATE "C"
+"""
+_PUBLICATIONS_OF_ALL = "SELECT pubname FROM pg_publication WHERE puballtables"
+_PUBLICATIONS_OF_SCHEMA = """
+SELECT pubname FROM pg_publication p JOIN pg_publication_namespace ON pnpubid = p.oid
+JOIN pg_namespace n ON n.oid = pnnspid WHERE nspname = current_schema()
+"""
+# Only pgoutput is limited to publications. The other plugins decode every table by default.
+_DECODING_SLOTS = """
+SELECT slot_name FROM pg_replication_slots WHERE database = current_database()
+    AND plugin <> 'pgoutput'
+"""
+# An event trigger may add each new table to a publication. The error undoes both.
+_UNLESS_PUBLISHED = """
+DO $$ BEGIN
+    {create};
+    IF EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = '{table}'::regclass) THEN
+        RAISE 'an event trigger adds each new table to a publication; set another `database`'
+            USING ERRCODE = '42P17';
+    END IF;
+END $$
+"""
+_CONNECTIONS = """
+SELECT 'max_connections', current_setting('max_connections')::int
+    - current_setting('superuser_reserved_connections')::int,
+    (SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL)
+UNION ALL SELECT 'the CONNECTION LIMIT of the user', rolconnlimit,
+    (SELECT count(*) FROM pg_stat_activity WHERE usename = rolname)
+FROM pg_roles WHERE rolname = session_user AND rolconnlimit >= 0 AND NOT rolsuper
+UNION ALL SELECT 'the CONNECTION LIMIT of the database', datconnlimit,
+    (SELECT count(*) FROM pg_stat_activity a WHERE a.datid = d.oid)
+FROM pg_database d WHERE datname = current_database() AND datconnlimit >= 0
+"""
+# A slot that falls too far behind is lost for good. Those of working standbys are under test.
+_SLOTS_WITH_LIMIT = """
+SELECT slot_name, safe_wal_size FROM pg_replication_slots
+WHERE safe_wal_size IS NOT NULL AND (slot_type = 'logical' OR NOT active)
+"""
+FILLER_ROWS = 1000
+FILLER_ROW_BYTES = 1000
+"""A much longer value would be compressed."""
+
+
+class PostgresSettings(StoreSettings, frozen=True, kw_only=True):
+    """`synchronous_commit` is set for each session. `patroni_port` is that of its REST API."""
+
+    user: str = "postgres"
+    password: str = ""
+    database: str = "postgres"
+    patroni_port: Port | None = None
+    synchronous_commit: (
+        Literal["default", "on", "off", "local", "remote_write", "remote_apply"] | bool
+    ) = "default"
+
+    default_port = 5432
+    login_names = ("user", "password", "database")
+    durability: ClassVar[Mapping[str, str]] = {
+        "synchronous_commit": "or off, local, on, remote_write, remote_apply"
+    }
+
+
+class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogDriver):
+    """A standby answers reads, and refuses writes."""
+
+    settings_type = PostgresSettings
+    server_errors = (DatabaseError,)
+    on_conflict = "ON CONFLICT (name) DO UPDATE SET value = excluded.value"
+
+    def _open(self) -> pg8000.native.Connection:
+        settings = self.settings
+        connection = pg8000.native.Connection(
+            settings.user,
+            password=settings.password,
+            database=settings.database,
+            sock=self._open_socket(starts_tls_later=True),
+            ssl_context=settings.tls and self.node.tls_context,
+            application_name="straybit",
+        )
+        self._cleanup.callback(connection.close)
+        if settings.synchronous_commit != DEFAULT:
+            connection.run(f"SET synchronous_commit = '{settings.synchronous_commit}'")
+        return connection
+
+    def _as_refusal(self, error: Exception) -> RefusedError | None:
+        state = _field_of(error, "C")
+        refusal = _REFUSALS.get(state) or _REFUSALS.get(state[:2])
+        return refusal(self._explain(error)) if refusal else None
+
+    def _explain(self, error: Exception) -> str:
+        return _field_of(error, "M") or super()._explain(error)
+
+    def ask(self, sql: str) -> SqlResult:
+        """See SqlDriver."""
+        with self._request() as connection:
+            rows = connection.run(sql)
+            return SqlResult(rows or (), connection.row_count)
+
+    @property
+    def _table(self) -> str:
+        return self.run.name
+
+    def _bytes(self, value: bytes) -> str:
+        return f"decode('{value.hex()}', 'hex')"
+
+    def _create_table(self) -> None:
+        columns = 'name text COLLATE "C" PRIMARY KEY, value bytea'
+        sql = f"CREATE TABLE IF NOT EXISTS {self._table} ({columns})"
+        if self.ask("SELECT 1 FROM pg_event_trigger").rows:
+            sql = _UNLESS_PUBLISHED.format(create=sql, table=self._table)
+        with suppress(UnmetError):  # another client is creating it, too
+            self.ask(sql)
+
+    def require_login(self) -> None:
+        """See Driver."""
+        if not self.ask("SELECT has_schema_privilege(current_schema(), 'CREATE')").rows[0][0]:
+            raise LoginError("this user may not create a table in that database")
+        if port := self.settings.patroni_port:
+            patroni.is_synchronous(self.node.address_of(port), self.timeout_s)
+
+    def require_leader(self) -> None:
+        """See Connection."""
+        if self._is_standby():
+            raise FollowerError
+
+    def require_health(self) -> None:
+        """See Driver."""
+        rows, _ = self.ask(_IS_STREAMING if len(self.run.nodes) > 1 else "SELECT true")
+        if not any(is_streaming for (is_streaming,) in rows):
+            raise OSError("its replication is not streaming")
+        if (port := self.settings.patroni_port) and len(self.run.nodes) > 1:
+            with suppress(FollowerError):
+                self.require_leader()
+                patroni.require_successor(self.node.address_of(port), self.timeout_s)
+
+    def remove_data(self) -> None:
+        """See Driver."""
+        self.ask(f"DROP TABLE IF EXISTS {self._table}, {self._table}_filler")
+
+    # -- before writing ----------------------------------------------------------------------------
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver. Publications and logical slots belong to one database."""
+        publications = [*self.ask(_PUBLICATIONS_OF_ALL).rows]
+        if self._version() >= 15:
+            publications += self.ask(_PUBLICATIONS_OF_SCHEMA).rows
+        remedy = f"Set `database` to one other than {self.settings.database}"
+        for (name,) in publications:
+            effect = (
+                f"the publication {name} covers every new table, "
+                "and a subscriber that lacks straybit's table would stop for good"
+            )
+            yield Listener(name, effect, remedy)
+        for (name,) in self.ask(_DECODING_SLOTS).rows:
+            effect = f"the logical slot {name} would pass straybit's rows to its consumer"
+            yield Listener(name, effect, remedy)
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver."""
+        for name, size, used in self.ask(_CONNECTIONS).rows:
+            yield Limit(name, size, used, Unit.CONNECTIONS)
+        for slot, free in self.ask(_SLOTS_WITH_LIMIT).rows if self._version() >= 13 else ():
+            yield Limit.with_free(f"max_slot_wal_keep_size for the slot {slot}", free)
+
+    def _version(self) -> int:
+        return int(self.ask("SHOW server_version_num").rows[0][0]) // 10_000
+
+    # -- the log -----------------------------------------------------------------------------------
+
+    def log_end(self) -> int:
+        """See LogDriver."""
+        return int(self.ask("SELECT pg_current_wal_insert_lsn() - '0/0'").rows[0][0])
+
+    def has_dropped(self, position: int) -> bool:
+        """See LogDriver. Only the primary's files count."""
+        high, low = divmod(position, 2**32)
+        files = _FILES_UP_TO.format(lsn=f"{high:X}/{low:X}")
+        return self._is_standby() or not self.ask(files).rows
+
+    def write_filler(self) -> int:
+        """See LogDriver."""
+        table = f"{self._table}_filler"
+        rows = f"SELECT repeat('x', {FILLER_ROW_BYTES}) FROM generate_series(1, {FILLER_ROWS})"
+        self.ask(f"CREATE TABLE IF NOT EXISTS {table} (value text); INSERT INTO {table} {rows}")
+        return FILLER_ROWS * FILLER_ROW_BYTES
+
+    def remove_filler(self) -> None:
+        """See LogDriver."""
+        self.ask(f"DROP TABLE IF EXISTS {self._table}_filler")
+
+    def drop_replicas(self, hosts: Collection[str]) -> None:
+        """See LogDriver. A primary does that after `wal_sender_timeout`."""
+        for pid, host in self.ask("SELECT pid, host(client_addr) FROM pg_stat_replication").rows:
+            if host in hosts:
+                self.ask(f"SELECT pg_terminate_backend({pid})")
+
+    def trim_log(self) -> None:
+        """See LogDriver. A primary does that after `checkpoint_timeout`."""
+        if self._is_standby():
+            return
+        if slots := self.ask(_ENDLESS_SLOTS).rows:
+            raise EndlessLogError(
+                f"{self.node.name} keeps all of it for the replication slot {slots[0][0]}\n"
+                "So no standby needs a full copy, but a long outage can fill the disk. "
+                "`max_slot_wal_keep_size` limits that."
+            )
+        self.ask("CHECKPOINT")
+
+    def _is_standby(self) -> bool:
+        return bool(self.ask("SELECT pg_is_in_recovery()").rows[0][0])
+
+
+def _field_of(error: Exception, name: str) -> str:
+    fields = error.args[0] if isinstance(error, DatabaseError) and error.args else None
+    return str(fields.get(name, "")) if isinstance(fields, dict) else ""
+
+
+DRIVER = PostgresDriver

@@ -1,0 +1,339 @@
+"""Redis and Valkey: alone, with replicas, under Sentinel, or as a cluster.
+
+Keys that are written once are fields of a hash. In a cluster, each primary has a hash in a slot
+of its own, so that its replicas can be checked. All other keys are plain ones, in any slot.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+import socket
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import suppress
+from typing import Any, ClassVar
+
+import redis
+from redis.crc import key_slot
+from redis.exceptions import MovedError, NoPermissionError
+
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.limits import Limit, Unit
+from straybit.stores.driver import (
+    BATCH,
+    Driver,
+    FollowerError,
+    LoginError,
+    batches_of,
+    before_sending,
+)
+from straybit.stores.listeners import Listener
+from straybit.stores.log_driver import LogDriver
+from straybit.stores.settings import Count, StoreSettings
+
+MAX_LAG_S = 2
+"""A link counts as up for a minute after it was cut, but the primary sees the lag at once."""
+WAIT_SHARE = 0.9
+"""The part of its time limit for which a write waits for replicas."""
+FILLER = b"x" * 65_536
+CLIENT_BYTES = 48_000
+"""The buffers of a connection, which count towards `maxmemory`."""
+
+_EVENTS = {"del": "g", "hset": "h", "set": "$", "new": "n"}
+"""The keyspace events of straybit's writes, each with its letter in `notify-keyspace-events`."""
+
+_REPLACE = "return redis.call('GET', KEYS[1]) == ARGV[2] and redis.call('SET', KEYS[1], ARGV[1])"
+
+
+class RedisSettings(StoreSettings, frozen=True, kw_only=True):
+    """With `wait_for_replicas`, each write is followed by WAIT."""
+
+    user: str = ""
+    password: str = ""
+    wait_for_replicas: Count = 0
+
+    default_port = 6379
+    durability: ClassVar[Mapping[str, str]] = {"wait_for_replicas": "the number in its WAIT"}
+
+
+class _SocketConnection(redis.Connection):
+    """Unlike `redis.Redis`, a single connection never retries."""
+
+    def __init__(self, open_socket: Callable[[], socket.socket], **options: object) -> None:
+        super().__init__(protocol=2, **options)  # type: ignore[no-untyped-call]
+        self._open_socket = open_socket
+
+    def _connect(self) -> socket.socket:
+        return self._open_socket()
+
+    def _error_message(self, exception: BaseException) -> str:
+        return str(exception)  # redis-py would add its default address
+
+
+class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
+    """Only a cluster redirects. Elsewhere, a replica answers reads, and refuses writes."""
+
+    settings_type = RedisSettings
+    max_batch = BATCH
+    _is_cluster = False
+    _own_tag: int | None = None
+
+    def _open(self) -> redis.Connection:
+        connection = self._log_in()
+        self._is_cluster = b"_mode:cluster" in _ask(connection, "INFO", "server")
+        return connection
+
+    def _log_in(self) -> redis.Connection:
+        connection = _SocketConnection(
+            self._open_socket,
+            username=self.settings.user or None,
+            password=self.settings.password or None,
+            socket_timeout=self.timeout_s,
+        )
+        self._cleanup.callback(connection.disconnect)
+        connection.connect()  # type: ignore[no-untyped-call]
+        return connection
+
+    def _as_refusal(self, error: Exception) -> RefusedError | None:
+        text = str(error)
+        if isinstance(error, redis.ConnectionError):  # such as LOADING, which stays in its buffer
+            self._disconnect()
+        if isinstance(error, redis.AuthenticationError | NoPermissionError):
+            return LoginError(text)
+        if not isinstance(error, redis.ResponseError | redis.BusyLoadingError):
+            return None
+        if isinstance(error, MovedError) or text.startswith("MOVED "):  # as in redis-py 5.0
+            host = text.rpartition(" ")[2].rpartition(":")[0]
+            return FollowerError("the key belongs to another node", host=host or "?")
+        return RefusedError(text)
+
+    def ask(self, *words: object) -> Any:  # noqa: ANN401 - each command has its own reply
+        """Send a command, and return its reply. Without words, return the next message."""
+        with self._request() as connection:
+            return _ask(connection, *words)
+
+    def _write(self, *words: object) -> None:
+        """Raises UnmetError if the reply is nil."""
+        wanted = self.settings.wait_for_replicas
+        with self._request() as connection:
+            if _ask(connection, *words) is None:
+                raise UnmetError("the key has another value")
+            if not wanted:
+                return
+            try:
+                count = _ask(connection, "WAIT", wanted, int(self.timeout_s * WAIT_SHARE * 1000))
+            except redis.RedisError as error:  # the write is done, so this is no refusal
+                raise OSError(f"WAIT has failed: {error}") from None
+        if count < wanted:
+            raise TimeoutError(f"only {count} of {wanted} replicas have confirmed the write")
+
+    # -- keys that are written once ----------------------------------------------------------------
+
+    def add(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        self.add_many({key: value})
+
+    def add_many(self, values: Mapping[str, bytes]) -> None:
+        """See Connection."""
+        if self._own_tag is None:
+            with before_sending():
+                self._own_tag = self._find_own_tag()
+            self.run.partitions.add(self._own_tag)
+        try:
+            self._write("HSET", self._hash_of(self._own_tag), *itertools.chain(*values.items()))
+        except FollowerError:
+            self._own_tag = None
+            raise
+
+    def _find_own_tag(self) -> int:
+        self._connected()
+        if not self._is_cluster:
+            return 0
+        slots = list(_own_slots(self.ask("CLUSTER", "NODES").decode()))
+        if not slots:
+            raise FollowerError("it serves no slots")
+        tags = ((tag, key_slot(str(tag).encode())) for tag in itertools.count())
+        return next(tag for tag, slot in tags if any(slot in part for part in slots))
+
+    def _hash_of(self, tag: int) -> str:
+        return f"{self.run.name}:{{{tag}}}"
+
+    def read(self, keys: Collection[str]) -> dict[str, bytes]:
+        """See Connection."""
+        values = {}
+        for tag in sorted(self.run.partitions) or [0]:
+            with suppress(FollowerError):  # that hash is on another shard
+                for batch in batches_of(keys):
+                    fields = zip(batch, self._read_own_copy(tag, batch), strict=True)
+                    values.update({key: value for key, value in fields if value is not None})
+        return values
+
+    def _read_own_copy(self, tag: int, keys: Collection[str]) -> Any:  # noqa: ANN401 - a reply
+        with self._request() as connection:
+            if not self._is_cluster:
+                return _ask(connection, "HMGET", self._hash_of(tag), *keys)
+            _ask(connection, "READONLY")
+            try:
+                values = _ask(connection, "HMGET", self._hash_of(tag), *keys)
+            except redis.ResponseError:
+                _ask(connection, "READWRITE")
+                raise
+            _ask(connection, "READWRITE")
+            return values
+
+    # -- keys of an application --------------------------------------------------------------------
+
+    def put(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        self._write_anywhere("SET", self._name_of(key), value)
+
+    def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
+        """See Connection."""
+        if expected is None:
+            self._write_anywhere("SET", self._name_of(key), value, "NX")
+        else:
+            self._write_anywhere("EVAL", _REPLACE, 1, self._name_of(key), value, expected)
+
+    def delete(self, key: str) -> None:
+        """See Connection."""
+        self._write_anywhere("DEL", self._name_of(key))
+
+    def get(self, key: str) -> bytes | None:
+        """See Connection."""
+        value: bytes | None = self._wherever(lambda node: node.ask("GET", self._name_of(key)))
+        return value
+
+    def _write_anywhere(self, *words: object) -> None:
+        self._wherever(lambda node: node._write(*words))
+
+    def _name_of(self, key: str) -> str:
+        return f"{self.run.name}:{key}"
+
+    # -- before writing ----------------------------------------------------------------------------
+
+    def find_listeners(self) -> Iterator[Listener]:
+        """See Driver. Redis lists the channels that have subscribers, but not the patterns."""
+        values = self.ask("CONFIG", "GET", "notify-keyspace-events")[1:]  # a fork may lack it
+        flags = b"".join(values).decode().replace("A", "g$h")
+        events = [event for event, letter in _EVENTS.items() if letter in flags]
+        if not events or {"K", "E"}.isdisjoint(flags):
+            return
+        channels = [f"__keyevent@0__:{event}" for event in events if "E" in flags]
+        counts = self.ask("PUBSUB", "NUMSUB", *channels)[1::2]
+        if any(counts) or self.ask("PUBSUB", "NUMPAT"):
+            effect = "a subscriber may get a keyspace notification for each key of straybit"
+            remedy = "Turn `notify-keyspace-events` off for the tests"
+            yield Listener("notify-keyspace-events", effect, remedy)
+
+    def find_limits(self) -> Iterator[Limit]:
+        """See Driver. A replica ignores `maxmemory` only until it is promoted."""
+        info = self._text("INFO")
+        numbers = {name: int(value) for name, value in re.findall(r"(?m)^(\w+):(\d+)\r", info)}
+        if size := numbers.get("maxmemory"):
+            used = numbers["used_memory"] - numbers.get("mem_not_counted_for_evict", 0)
+            yield Limit("maxmemory", size, used, bytes_per_connection=CLIENT_BYTES)
+        if size := numbers.get("maxclients"):
+            yield Limit("maxclients", size, numbers["connected_clients"], Unit.CONNECTIONS)
+
+    def keeps_data_in_memory(self) -> bool:
+        """See Driver."""
+        return True
+
+    # -- the log -----------------------------------------------------------------------------------
+
+    def log_end(self) -> int:
+        """See LogDriver. A position is an offset in the stream of commands."""
+        return self._replication_number("master_repl_offset")
+
+    def has_dropped(self, position: int) -> bool:
+        """See LogDriver."""
+        if not self._replication_number("repl_backlog_active"):
+            return True
+        return self._replication_number("repl_backlog_first_byte_offset") > position + 1
+
+    def log_size(self) -> int:
+        """See LogDriver."""
+        return self._replication_number("repl_backlog_size")
+
+    def _replication_number(self, name: str) -> int:
+        if match := re.search(rf"\b{name}:(\d+)", self._text("INFO", "replication")):
+            return int(match[1])
+        raise OSError(f"INFO has no {name}")
+
+    def write_filler(self) -> int:
+        """See LogDriver. It overwrites one key."""
+        self.ask("SET", self._filler_key(), FILLER)
+        return len(FILLER)
+
+    def remove_filler(self) -> None:
+        """See LogDriver."""
+        self.ask("DEL", self._filler_key())
+
+    def _filler_key(self) -> str:
+        return f"{self._hash_of(self._find_own_tag())}:filler"
+
+    def drop_replicas(self, hosts: Collection[str]) -> None:
+        """See LogDriver. Until `repl-timeout`, a primary buffers all that a silent one lacks."""
+        clients = self._text("CLIENT", "LIST", "TYPE", "replica")
+        for number, host in re.findall(r"\bid=(\d+) addr=(\S+):\d+", clients):
+            if host.strip("[]") in hosts:
+                self.ask("CLIENT", "KILL", "ID", number)
+
+    # -- the node ----------------------------------------------------------------------------------
+
+    def require_leader(self) -> None:
+        """See Connection."""
+        if "role:master" not in self._text("INFO", "replication"):
+            raise FollowerError
+
+    def require_health(self) -> None:
+        """See Driver."""
+        self.ask("PING")
+        replication = self._text("INFO", "replication")
+        if "master_link_status:down" in replication:
+            raise OSError("the link to its primary is down")
+        if self._is_cluster:
+            if "cluster_state:ok" not in self._text("CLUSTER", "INFO"):
+                raise OSError("it says that the cluster is down")
+            if re.search(r"\b(fail|disconnected)\b", self._text("CLUSTER", "NODES")):
+                raise OSError("it cannot reach every node")
+        elif len(self.run.nodes) > 1:
+            if not re.search("master_link_status:up|state=online", replication):
+                raise OSError("it has no replica")
+            if any(int(lag) > MAX_LAG_S for lag in re.findall(r"\blag=(\d+)", replication)):
+                raise OSError("a replica does not answer it")
+
+    def remove_data(self) -> None:
+        """See Driver."""
+        cursor = None
+        while cursor != b"0":
+            pattern = self._name_of("*")
+            cursor, names = self.ask("SCAN", cursor or 0, "MATCH", pattern, "COUNT", 10_000)
+            for name in names:  # one at a time, since their slots differ
+                self.ask("UNLINK", name)
+
+    def save_folder(self) -> str:
+        """See Driver."""
+        _, schedule = self.ask("CONFIG", "GET", "save")
+        _, folder = self.ask("CONFIG", "GET", "dir")
+        return str(folder, errors="replace") if schedule else ""
+
+    def _text(self, *words: str) -> str:
+        return str(self.ask(*words), errors="replace")
+
+
+def _ask(connection: redis.Connection, *words: object) -> Any:  # noqa: ANN401 - a reply
+    if words:
+        connection.send_command(*words)  # type: ignore[no-untyped-call]
+    return connection.read_response(disconnect_on_error=False)
+
+
+def _own_slots(nodes: str) -> Iterator[range]:
+    for columns in map(str.split, nodes.splitlines()):
+        for slots in columns[8:] if "myself" in columns[2] else ():
+            first, _, last = slots.partition("-")
+            if first.isdecimal():  # the others are on their way to another node
+                yield range(int(first), int(last or first) + 1)
+
+
+DRIVER = RedisDriver

@@ -1,0 +1,107 @@
+"""What the drivers of SQL databases share: one table of names and values for each run."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.stores.driver import C, Driver, batches_of, before_sending
+from straybit.stores.node import S
+
+
+class NoTableError(RefusedError):
+    """The node does not have the table, or not yet."""
+
+
+class SqlResult(NamedTuple):
+    """The answer to a statement. `changed` counts rows."""
+
+    rows: Sequence[Sequence[Any]]
+    changed: int
+
+
+class SqlDriver(Driver[S, C]):
+    """Each statement is a transaction, and takes one round trip.
+
+    Values are written in hex, and keys have only letters and digits.
+    """
+
+    on_conflict: str
+    """What makes an INSERT replace the value."""
+
+    @property
+    @abstractmethod
+    def _table(self) -> str:
+        """The table's name, as a change needs it."""
+
+    @property
+    def _table_to_read(self) -> str:
+        return self._table
+
+    @abstractmethod
+    def ask(self, sql: str) -> SqlResult:
+        """Send a statement. A duplicate key raises UnmetError."""
+
+    @abstractmethod
+    def _bytes(self, value: bytes) -> str:
+        """Return the literal of a value."""
+
+    @abstractmethod
+    def _create_table(self) -> None:
+        """Create the table, unless it exists."""
+
+    def _change(self, sql: str) -> int:
+        """The first write creates the table, also after a fault has taken it."""
+        with suppress(NoTableError):
+            return self.ask(sql).changed
+        with before_sending():
+            self._create_table()
+        return self.ask(sql).changed
+
+    def _insert(self, key: str, value: bytes) -> str:
+        return f"INSERT INTO {self._table} VALUES ({_text(key)}, {self._bytes(value)})"
+
+    def add(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        self._change(self._insert(key, value))
+
+    def put(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        self._change(f"{self._insert(key, value)} {self.on_conflict}")
+
+    def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
+        """See Connection."""
+        if expected is None:
+            self.add(key, value)
+        elif not self._change(
+            f"UPDATE {self._table} SET value = {self._bytes(value)} "
+            f"WHERE name = {_text(key)} AND value = {self._bytes(expected)}"
+        ):
+            raise UnmetError("the key has another value")
+
+    def delete(self, key: str) -> None:
+        """See Connection."""
+        self._change(f"DELETE FROM {self._table} WHERE name = {_text(key)}")
+
+    def get(self, key: str) -> bytes | None:
+        """See Connection."""
+        return self.read([key]).get(key)
+
+    def read(self, keys: Collection[str]) -> dict[str, bytes]:
+        """See Connection."""
+        values: dict[str, bytes] = {}
+        with suppress(NoTableError):
+            for batch in batches_of(keys):
+                names = ", ".join(map(_text, batch))
+                table = self._table_to_read
+                rows, _ = self.ask(f"SELECT name, value FROM {table} WHERE name IN ({names})")
+                values.update((name, value) for name, value in rows)
+        return values
+
+
+def _text(key: str) -> str:
+    assert key.isalnum(), "only the workloads choose keys"
+    return f"'{key}'"

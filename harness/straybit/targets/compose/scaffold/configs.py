@@ -1,0 +1,18 @@
+"""The configuration files of a known store in its containers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from straybit.stores.facts import KnownStore
+from straybit.targets.compose.containers.services import ComposeServices
+
+
+def find_configs(
+    services: ComposeServices, store: KnownStore, containers: Sequence[str]
+) -> list[str]:
+    """Return the paths of the configuration files that their command lines name."""
+    lines = [" ".join(services.details[name].config.command) for name in containers]
+    lines += [line for name in containers for line in services.processes.get(name, ())]
+    return list(dict.fromkeys(re.findall(store.config, "\n".join(lines)))) if store.config else []
