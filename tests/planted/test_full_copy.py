@@ -7,7 +7,8 @@ from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.file import append_histories, read_histories
 from straybit.chaos.history.full_copy import LoggedLine
-from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError
+from straybit.chaos.workload.stores.connection import Kind, LeaderQuery, RefusedError
+from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection
 from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.stores.replication import EndlessLogError, ReplicationLog
 from straybit.chaos.workload.stores.store import Store
@@ -82,7 +83,7 @@ class Replicas(ReplicationLog):
         return line if line and line.at >= since else None
 
 
-class Client(Connection):
+class Client(KeyConnection, BatchReader, LeaderQuery):
     def __init__(self, db, node):
         self.db, self.node = db, node
 

@@ -8,7 +8,8 @@ import pytest
 from straybit import Kill, Storm, TrialFailed
 from straybit.chaos.errors import LateHarmError
 from straybit.chaos.trial.late_harm import LateHarmWatch
-from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.connection import Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.keys import ConditionalWriter, Deleter, KeyConnection, Lister
 from straybit.chaos.workload.stores.store import Store
 
 from .memory import NODES, with_stores
@@ -17,7 +18,7 @@ KINDS = {Kind.GET, Kind.PUT, Kind.DELETE, Kind.LIST, Kind.IF_MATCH, Kind.IF_NONE
 WRITES = KINDS - {Kind.GET, Kind.LIST}
 
 
-class Node(Connection):
+class Node(KeyConnection, Deleter, ConditionalWriter, Lister):
     """One node of a linearizable store. It refuses some kinds until some time."""
 
     def __init__(self, clock, data):

@@ -7,7 +7,8 @@ from contextlib import nullcontext
 import pytest
 
 from straybit import Kill, TrialFailed
-from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.keys import Deleter, KeyConnection, Lister
 from straybit.chaos.workload.stores.store import Store
 
 from .memory import NODES, with_stores
@@ -16,7 +17,7 @@ LATENCY_S = 0.01
 SERVER_COUNT = 8
 
 
-class IndexedStore(Connection):
+class IndexedStore(KeyConnection, Deleter, Lister):
     """Lists its objects from an index, in which each read repairs its key."""
 
     def __init__(self, clock):

@@ -6,7 +6,8 @@ import math
 import pytest
 
 from straybit import InvalidTrial, Join, Kill, RollingRestart, Step, Storm, TrialFailed
-from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError
+from straybit.chaos.workload.stores.connection import Kind, LeaderQuery, RefusedError
+from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection
 from straybit.chaos.workload.stores.store import Store
 from straybit_faults.flip import FlipIdError
 
@@ -31,7 +32,7 @@ class Database:
         self.on_stop(node)
 
 
-class NodeConnection(Connection):
+class NodeConnection(LeaderQuery, KeyConnection, BatchReader):
     get = put = None
 
     def __init__(self, database, node):

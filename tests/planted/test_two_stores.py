@@ -8,7 +8,7 @@ from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.workload.discovery import find_stores
 from straybit.chaos.workload.stores.client import ClientConnection
-from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.connection import Kind, LeaderQuery
 from straybit.chaos.workload.stores.store import Store
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_nodes.topology import Topology
@@ -18,7 +18,7 @@ from .memory import IDS, MemoryNode
 GROUPS = {"etcd": ["gossip-1", "gossip-2"], "postgres": ["gossip-3", "gossip-4"]}
 
 
-class Commands(ClientConnection):
+class Commands(ClientConnection, LeaderQuery):
     def require_leader(self):
         if self._client.is_read_only:
             raise OSError("not the leader")

@@ -79,11 +79,11 @@ print("works")
 """,
     ),
     "a store that `init` knows": Row(
-        "harness/straybit/stores/notes.toml",
-        'name = "Notes"\ngroup = "notes"\n[[roles]]\nname = "servers"\n',
-        "harness/straybit/stores/notes.toml",
-        "[[roles]]",
-        'process = "notesd"',
+        "harness/straybit/stores/notes/facts.toml",
+        'name = "Notes"\ngroup = "notes"\n[[roles]]\nname = "servers"\nprocess = "notesd"\n',
+        "harness/notes_store-1.dist-info/entry_points.txt",
+        "[straybit.stores]",
+        "notes = straybit.stores.notes",
         """
 from straybit.stores.roles import match_roles
 
@@ -202,6 +202,7 @@ def code(tmp_path_factory):
             ROOT / folder, top / folder
         )  # with its bytecode: only what changes is compiled again
     for row in ROWS.values():
+        (top / row.file).parent.mkdir(exist_ok=True)
         (top / row.file).write_text(row.code)
         table = top / row.table
         if table.suffix == ".txt":  # of another package's own

@@ -9,11 +9,13 @@ from dataclasses import replace
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.site import Site
-from straybit.chaos.workload.discovery import find_stores, survey_broker
+from straybit.chaos.workload.catalog import rehearsal_for
+from straybit.chaos.workload.discovery import find_stores
 from straybit.chaos.workload.once.survey import Survey
-from straybit.chaos.workload.stores.broker_client import UsersBroker, is_broker_client
+from straybit.chaos.workload.stores.broker_client import UsersBroker, handles_messages
 from straybit.chaos.workload.stores.client import Client, ClientConnection, kinds_of, load_of
 from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.keys import KEY_KINDS
 from straybit.chaos.workload.stores.store import Store
 
 FIXTURE = "straybit_clients"
@@ -25,7 +27,7 @@ class UsersStores:
     def __init__(self, clients: Mapping[str, Client], site: Site) -> None:
         if not isinstance(clients, Mapping) or not clients:
             raise TargetError(f"{FIXTURE} must give a dictionary of clients by node")
-        self._of_brokers = {node: one for node, one in clients.items() if is_broker_client(one)}
+        self._of_brokers = {node: one for node, one in clients.items() if handles_messages(one)}
         self._clients = {node: one for node, one in clients.items() if node not in self._of_brokers}
         self._cleanup = ExitStack()
         self._site = site
@@ -62,7 +64,7 @@ class UsersStores:
             f"the broker of {FIXTURE}", self._of_brokers, has_threads=clock is LIVE
         )
         self._cleanup.callback(broker.close)
-        survey_broker(broker.store, clock)
+        rehearsal_for(broker.store, clock).survey()
         self._added.append(broker.store)
 
     def all(self) -> list[Store]:
@@ -85,10 +87,10 @@ class UsersStores:
 
     def _replaced_nodes(self, store: Store) -> list[str]:
         """An endpoint of S3 is no command, and a node may have none but `leader`."""
-        writers_and_readers = [node for node, kinds in store.nodes.items() if {*kinds} - _NO_DATA]
+        with_keys = [node for node, kinds in store.nodes.items() if KEY_KINDS.intersection(kinds)]
         return [
             node
-            for node in ([] if store.stores_objects or store.is_broker else writers_and_readers)
+            for node in ([] if store.stores_objects else with_keys)
             if getattr(self._clients.get(node), "replaces_commands", False)
         ]
 

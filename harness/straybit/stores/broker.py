@@ -13,9 +13,11 @@ MAX_COPIES = 3
 
 
 class BrokerDriver(Driver[S, C], BrokerConnection):
-    """Uses only the topics of its own run. Its `read_log` reads the copy of its own node."""
+    """Uses only the topics of its own run. As a `LogReader`, it reads its own node's copy."""
 
     max_batch = 200
+    always_has_leader = True
+    removes_through_any_node = True
 
     @abstractmethod
     def require_login(self) -> None:
@@ -26,7 +28,7 @@ class BrokerDriver(Driver[S, C], BrokerConnection):
         """Raise FollowerError if another node leads a topic, and OSError if that is not known."""
 
     def require_leader(self) -> None:
-        """See Connection. Each topic has its own leader, so this is about that of the test."""
+        """See LeaderQuery. Each topic has its own leader, so this is about that of the test."""
         self._connected()  # a node that is down must not keep the others from creating it
         self.require_leader_of(self.run.topics.ensure(self))
 

@@ -9,17 +9,16 @@ An idle connection is checked before its use, so that an earlier fault fails no 
 
 from __future__ import annotations
 
-import itertools
 import math
 import select
 import socket
 import time
 from abc import abstractmethod
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import ClassVar, Generic, Self, TypeVar
 
-from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.connection import Kind, LeaderQuery, RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.chaos.workload.stores.room import Room
 from straybit.stores.listeners import Listener
@@ -29,17 +28,8 @@ from straybit.stores.settings import StoreSettings
 C = TypeVar("C")
 T = TypeVar("T")
 
-KINDS = frozenset(
-    {Kind.ADD, Kind.SCAN, Kind.PUT, Kind.GET, Kind.DELETE, Kind.IF_MATCH, Kind.IF_NONE_MATCH}
-)
-"""What every driver of keys can send, apart from the question for the leader."""
-KEYS_PER_REQUEST = 1000
-BATCH = 16
-"""The `max_batch` of a driver that has batches."""
 IDLE_S = 0.02
 """A connection that has rested for this long is checked before its use."""
-ABSENT_KEY = "absent"
-"""A key that nothing writes."""
 
 
 class LoginError(RefusedError):
@@ -70,14 +60,20 @@ class _UnansweredError(_UnreachedError, TimeoutError):
     """The server has not even answered what comes before the request."""
 
 
-class Driver(Connection, Generic[S, C]):
+class Driver(LeaderQuery, Generic[S, C]):
     """A connection to a node of a known store. `C` is the client of its library.
 
     It connects at the first request, and again after any doubt. All its errors are OSErrors.
+    `KeyDriver` and `BrokerDriver` add the requests, and `capabilities` has the optional parts.
     """
 
     settings_type: ClassVar[type[StoreSettings]]
-    kinds: ClassVar[frozenset[Kind]] = KINDS
+    kinds: ClassVar[frozenset[Kind]]
+    """What it can send, apart from the question for the leader."""
+    always_has_leader = False
+    """Whether no set-up has equal nodes. Otherwise, the nodes are asked before the first write."""
+    removes_through_any_node = False
+    """Whether `remove_data` on any one node is enough. Otherwise, each leader is asked."""
     max_idle_s = math.inf
     """How long a login lasts without a request."""
     server_errors: ClassVar[tuple[type[Exception], ...]] = (ServerError,)
@@ -119,11 +115,11 @@ class Driver(Connection, Generic[S, C]):
 
     @abstractmethod
     def remove_data(self) -> None:
-        """Remove all that this run has written. Only a leader is asked."""
+        """Remove all that this run has written."""
 
+    @abstractmethod
     def require_login(self) -> None:
         """Raise OSError unless the node answers this user."""
-        self.get(ABSENT_KEY)
 
     def find_listeners(self) -> Iterable[Listener]:
         """Yield whatever else would get this run's writes. It writes nothing itself.
@@ -139,16 +135,6 @@ class Driver(Connection, Generic[S, C]):
     def keeps_data_in_memory(self) -> bool:
         """Return whether the server needs more memory with each write."""
         return False
-
-    def require_candidacy(self) -> None:
-        """Raise OSError if the node is set up never to lead."""
-
-    def flush(self) -> None:
-        """Move the data into the node's files, if even a stop may not do that."""
-
-    def save_folder(self) -> str:
-        """Return the folder to which a node will write, when it stops, what is in no file yet."""
-        return ""
 
     # -- requests ----------------------------------------------------------------------------------
 
@@ -268,19 +254,3 @@ def _not_sent(error: OSError, prefix: str = "") -> RefusedError:
 def has_answered(error: OSError) -> bool:
     """Return whether an error of a driver is the server's own answer."""
     return isinstance(error, ServerError | RefusedError) and not isinstance(error, _UnreachedError)
-
-
-def batches_of(keys: Collection[str]) -> Iterator[list[str]]:
-    """Yield the keys for each request. Even a read of no keys must show that a node answers."""
-    remaining = iter(keys or [ABSENT_KEY])
-    while batch := list(itertools.islice(remaining, KEYS_PER_REQUEST)):
-        yield batch
-
-
-def ranges_of(keys: Collection[str]) -> list[tuple[str, str]]:
-    """Return the first and last key of ranges that cover these keys.
-
-    Each has at most 256 keys that count in hex.
-    """
-    groups = itertools.groupby(sorted(keys or [ABSENT_KEY]), lambda key: key[:-2])
-    return [(group[0], group[-1]) for group in (list(keys) for _, keys in groups)]

@@ -1,4 +1,4 @@
-"""What the drivers of stores that speak HTTP share."""
+"""What the drivers of keys share if their store speaks HTTP."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from http.client import HTTPConnection, HTTPMessage
 from typing import ClassVar, NamedTuple
 
 from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.stores.driver import Driver, ServerError
+from straybit.stores.driver import ServerError
+from straybit.stores.keys import KeyDriver
 from straybit.stores.node import S
 
 
@@ -28,7 +29,7 @@ class StatusError(ServerError):
         self.status = status
 
 
-class HttpDriver(Driver[S, HTTPConnection]):
+class HttpDriver(KeyDriver[S, HTTPConnection]):
     """Keeps one connection, which never reconnects by itself."""
 
     refusals: ClassVar[Mapping[int, type[RefusedError]]]

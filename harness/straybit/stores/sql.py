@@ -8,7 +8,8 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.stores.driver import C, Driver, batches_of, before_sending
+from straybit.stores.driver import C, before_sending
+from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.node import S
 
 
@@ -23,7 +24,7 @@ class SqlResult(NamedTuple):
     changed: int
 
 
-class SqlDriver(Driver[S, C]):
+class SqlDriver(KeyDriver[S, C]):
     """Each statement is a transaction, and takes one round trip.
 
     Values are written in hex, and keys have only letters and digits.
@@ -65,15 +66,15 @@ class SqlDriver(Driver[S, C]):
         return f"INSERT INTO {self._table} VALUES ({_text(key)}, {self._bytes(value)})"
 
     def add(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self._change(self._insert(key, value))
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self._change(f"{self._insert(key, value)} {self.on_conflict}")
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection."""
+        """See ConditionalWriter."""
         if expected is None:
             self.add(key, value)
         elif not self._change(
@@ -83,15 +84,15 @@ class SqlDriver(Driver[S, C]):
             raise UnmetError("the key has another value")
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         self._change(f"DELETE FROM {self._table} WHERE name = {_text(key)}")
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         return self.read([key]).get(key)
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Connection."""
+        """See BatchReader."""
         values: dict[str, bytes] = {}
         with suppress(NoTableError):
             for batch in batches_of(keys):

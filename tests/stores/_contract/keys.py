@@ -4,7 +4,7 @@ from collections.abc import Collection
 from functools import partial
 
 from .checks import assert_equal, error_of, eventually
-from .drivers import Driver, Kind, UnmetError, text_of
+from .drivers import Driver, Kind, RelayedValues, UnmetError, text_of
 from .run import Read, Run, Write
 from .samples import MARKED_BYTES, difficult_values, sized
 
@@ -77,6 +77,15 @@ def read_finds_each_of_many_keys(run: Run) -> None:
     assert_equal(_read(driver, keys), values, "a read must find each key")
 
 
+def read_denies_no_copy(run: Run) -> None:
+    key = run.key()
+    run.connect().add(key, text_of(key))
+    _await_keys(run, [key])
+    for node in run.server.nodes:
+        values = run.connect(node).read([key])
+        assert not isinstance(values, RelayedValues), f"{node.name} must not deny its copy"
+
+
 def put_replaces_whole_values(run: Run) -> None:
     key = run.key()
     driver = run.connect()
@@ -138,7 +147,7 @@ def _assert_unmet(driver: Driver, key: str, *, expected: bytes | None) -> None:
 
 EFFECTS = {
     Kind.ADD: [add_stores_whole_values, a_batch_stores_each_value],
-    Kind.SCAN: [read_returns_whole_values, read_finds_each_of_many_keys],
+    Kind.SCAN: [read_returns_whole_values, read_finds_each_of_many_keys, read_denies_no_copy],
     Kind.PUT: [put_replaces_whole_values],
     Kind.GET: [get_returns_whole_values],
     Kind.DELETE: [delete_removes_one_key],

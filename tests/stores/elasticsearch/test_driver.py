@@ -8,6 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from straybit import RefusedError
+from straybit.chaos.workload.stores.keys import RelayedValues
 from straybit.stores.driver import FollowerError, LoginError, ServerError
 from straybit.stores.elasticsearch.driver import ElasticsearchDriver
 from straybit.stores.elasticsearch.settings import ElasticsearchSettings
@@ -110,9 +111,9 @@ def test_a_dropped_write_is_not_acknowledged(server, driver):
     ("holders", "is_local"), [(["b", "a"], True), (["b", None], True), ([], True), (["b"], False)]
 )
 def test_no_other_copy_answers_for_a_missing_one(server, driver, holders, is_local):
-    """Only a node that is not meant to have a copy may ask another."""
+    """Only a node that is not meant to have a copy may ask another, and it says so."""
     server.publish(*holders)
-    driver.read(["key"])
+    assert isinstance(driver.read(["key"]), RelayedValues) != is_local
     assert server.requests[-1][1].endswith("preference=_only_local") == is_local
 
 

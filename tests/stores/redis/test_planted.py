@@ -2,7 +2,7 @@
 
 from contextlib import closing, suppress
 
-from .._contract.drivers import RefusedError, driver_for
+from .._contract.drivers import RefusedError, RelayedValues, driver_for
 from .._contract.planted import Defect, PlantedDefects
 from .server import Redis
 
@@ -81,6 +81,11 @@ class AsksThePrimaryFirst(RedisDriver):
         return super().read(keys)
 
 
+class DeniesItsCopy(RedisDriver):
+    def read(self, keys):
+        return RelayedValues(super().read(keys))
+
+
 class AlwaysLeads(RedisDriver):
     def require_leader(self):
         self.ask("PING")
@@ -123,6 +128,7 @@ class TestDefects(PlantedDefects):
         Defect(KeepsItsConnection, "a_late_reply_is_a_timeout", "not answer the next request"),
         Defect(TakesAFailedReadForNothing, "a_cut_reply_is_no_answer-SCAN", "fail, or else be"),
         Defect(AsksThePrimaryFirst, "a_read_shows_the_own_copy", "must not connect to the peer"),
+        Defect(DeniesItsCopy, "read_denies_no_copy", "must not deny its copy"),
         Defect(AlwaysLeads, "only_the_leader_says_that_it_leads", "must say that it follows"),
         Defect(IsAlwaysHealthy, "health_needs_the_node_and_its_peer", "is down is unhealthy"),
         Defect(OverlooksItsPeer, "health_needs_the_node_and_its_peer", "without its peer"),

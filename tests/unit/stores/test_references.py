@@ -3,12 +3,7 @@
 import pytest
 
 from straybit.stores.logins import find_logins
-from straybit.stores.references import (
-    LoginSource,
-    UnresolvedError,
-    find_setting,
-    resolve,
-)
+from straybit.stores.references import LoginSource, UnresolvedError, find_setting, resolve
 from straybit.stores.roles import store_in
 
 FILES = {"/run/secret": "a#b\n", "/redis.conf": "requirepass a#b\n"}

@@ -9,18 +9,11 @@ import msgspec
 from straybit.chaos.checkers.clients import ClientFindings, check_clients
 from straybit.chaos.checkers.damage import check_damage, receivers_of
 from straybit.chaos.checkers.data.catalog import check_workloads
-from straybit.chaos.checkers.data.once import WriteOnceFindings
 from straybit.chaos.checkers.data.protocol import DataFindings
 from straybit.chaos.checkers.delivery import Delivery, check_delivery
 from straybit.chaos.checkers.detection import DetectionFindings, check_detection
-from straybit.chaos.checkers.ledger import (
-    LedgerFindings,
-)
-from straybit.chaos.checkers.recovery import (
-    RecoveryBounds,
-    check_recovery,
-    without_data,
-)
+from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, store_logs
+from straybit.chaos.checkers.recovery import RecoveryBounds, check_recovery, without_data
 from straybit.chaos.checkers.rot import RotFindings, with_restarts
 from straybit.chaos.checkers.spread import Spread
 from straybit.chaos.history.operations import TrialStage
@@ -63,8 +56,7 @@ class TrialFindings:
     @property
     def ledgers(self) -> list[LedgerFindings]:
         """The ledger of each store, for the keys that were written once."""
-        once = (data for data in self.data if isinstance(data, WriteOnceFindings))
-        return [ledger for data in once for ledger in data.ledgers]
+        return list(map(check_ledger, store_logs(self.history)))
 
     @cached_property
     def rots(self) -> list[RotFindings]:

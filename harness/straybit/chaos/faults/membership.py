@@ -15,8 +15,8 @@ from straybit.chaos.faults.own_copy import CopyEvidence, find_evidence
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.maintenance import MemberChange
 from straybit.chaos.site import Site
-from straybit.chaos.workload.once.members import Newcomer
-from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.catalog import usual_workloads
+from straybit.chaos.workload.once.members import MemberFollower, Newcomer
 from straybit.chaos.workload.stores import members
 from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.workload_set import WorkloadSet
@@ -67,11 +67,15 @@ class _Change(Fault):
         self._site = site
         self._change = change
         self._member = member
-        self._workloads: list[WriteOnce] = []
+        self._workloads: list[MemberFollower] = []
         self._receipts: list[str] = []
         self._stores = [store for store in site.stores() if member in store.nodes]
-        if any(store.is_broker for store in self._stores):
-            raise UnsupportedError(f"{self.name}: straybit cannot change the nodes of a broker")
+        for store in self._stores:
+            if not all(issubclass(usual, MemberFollower) for usual in usual_workloads(store)):
+                raise UnsupportedError(
+                    f"{self.name}: straybit cannot change the nodes of {store.name}, "
+                    "because the workload for that kind of store needs a fixed set of nodes"
+                )
 
     def prepare(self) -> None:
         self._change.prepare()
@@ -83,7 +87,7 @@ class _Change(Fault):
         for workload in workloads:
             if not self._concerns(workload.store):
                 continue
-            if not isinstance(workload, WriteOnce):
+            if not isinstance(workload, MemberFollower):
                 raise UnsupportedError(
                     f"{workload.noun} cannot follow {self.name}; give it a later trial of this test"
                 )

@@ -15,6 +15,7 @@ from enum import Enum, auto
 
 from straybit.chaos.maintenance import Arrival
 from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.stores.keys import BatchReader
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, key_of
 
 MIN_CUT_S = 3.0
@@ -64,6 +65,6 @@ def _read(keys: UniqueKeys, node: str, wanted: set[str], timeout_s: float) -> se
     """Return those of the keys that the node shows."""
     try:
         with keys.store.connection(node, timeout_s) as connection:
-            return wanted.intersection(connection.read(sorted(wanted)))
+            return wanted.intersection(BatchReader.of(connection).read(sorted(wanted)))
     except Exception:  # a user's command or client may raise anything
         return set()

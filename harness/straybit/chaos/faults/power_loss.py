@@ -64,7 +64,7 @@ class _Cut(DiskEvent):
         for node, result in self.results.items():
             self.receipts[node] = _describe(node, result, MAX_NAMED_FILES)
 
-        # A group may include nodes that store nothing, such as a coordinator.
+        # A group may include nodes that store nothing, such as a coordinator or a dedicated master.
         idle = [node for node, result in self.results.items() if not result.was_written]
         if len(idle) < len(self.results):
             idle = [node for node in idle if self._is_replica(node)]
@@ -82,8 +82,7 @@ class _Cut(DiskEvent):
                 )
 
     def _is_replica(self, node: str) -> bool:
-        own_copies = (unique for unique in self.written if unique.shows_copies)
-        return any(node in unique.layout.replicas for unique in own_copies)
+        return any(unique.has_whole_copy(node) for unique in self.written)
 
 
 @contextmanager

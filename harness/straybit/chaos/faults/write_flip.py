@@ -21,7 +21,7 @@ from straybit.chaos.checkers.attribution import receiving_node
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.link_fault import LinkFault
 from straybit.chaos.instruments import InstrumentedSystem
-from straybit.chaos.workload.protocol import Workload
+from straybit.chaos.workload.capabilities import FlipFollower, ValueWriter
 from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import VALUE_LENGTH, prefix_of, searchable_run
 from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
@@ -49,7 +49,7 @@ class WriteFlip(LinkFault):
         self._clock = system.backend.clock
         self._checksum = system.checksum
         self._is_armed = False
-        self._writers: list[Workload] = []
+        self._writers: list[ValueWriter] = []
         self._sizes = deque(BURST_SIZES)
         self._writes_left = SEARCHED_WRITES
         self._seconds_left = SEARCH_S
@@ -71,7 +71,7 @@ class WriteFlip(LinkFault):
             self._take_next_aim()
         began = self._clock.now()
         before = _count_acknowledged(written)
-        self._writers = writers = [workload for workload in workloads if workload.values]
+        self._writers = writers = ValueWriter.among(workloads)
         on_each_store(lambda writer: writer.write_for_flip(), writers)
         self._clock.pause(WRITE_INTERVAL_S)
         self._writes_left -= _count_acknowledged(written) - before
@@ -98,7 +98,7 @@ class WriteFlip(LinkFault):
         """See Fault. The flip hits only once, so the workload may then go on by itself."""
         receipts = super().receipts()
         if receipts and self.selects_messages:
-            for writer in self._writers:
+            for writer in FlipFollower.among(self._writers):
                 writer.follow_flip(receiving_node(receipts[0]))
         self.selects_messages = not receipts
         if not receipts:

@@ -13,6 +13,7 @@ from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, WRITE_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.capabilities import SurvivorWatcher
 from straybit.chaos.workload.kind_probe import Duty, find_unmet
 from straybit.chaos.workload.protocol import Audit, Owed, Workload
 from straybit.chaos.workload.workload_set import on_each_store
@@ -87,7 +88,7 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
 def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:
     """Wait for a failover. The probes do not, because a node that refuses a file never recovers."""
     down = {rot.receipt.node for rot in observer.history.rot if rot.is_down}
-    checks = [workload.watch_survivors(down) for workload in workloads]
+    checks = [workload.watch_survivors(down) for workload in SurvivorWatcher.among(workloads)]
 
     def probe(is_late: bool) -> Owed:
         results = [has_resumed() for has_resumed in checks]

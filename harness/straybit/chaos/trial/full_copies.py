@@ -10,8 +10,7 @@ from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.history.full_copy import FullCopy
 from straybit.chaos.history.operations import StoreLayout
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.workload.once.outrun import Outrun
-from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.once.outrun import LogOutrunner, Outrun
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.waiting import waiting_for
 
@@ -64,7 +63,7 @@ def _plan(workloads: WorkloadSet, cut_off: set[str], *, max_bytes: float) -> Ite
                 f"outrun_log cannot tell whether a node of {store.name} has got a full copy. "
                 "It needs an entry of `stores` for Redis, Valkey, etcd, Consul or PostgreSQL"
             )
-        if not isinstance(workload, WriteOnce):
+        if not isinstance(workload, LogOutrunner):
             continue
         store.log.require_possible(away)
         for replicas in dict.fromkeys(_replicas_of(node, workload.layout) for node in away):
@@ -74,7 +73,7 @@ def _plan(workloads: WorkloadSet, cut_off: set[str], *, max_bytes: float) -> Ite
                 raise UnsupportedError(
                     f"outrun_log needs another node with the data of {', '.join(behind)} to stay"
                 )
-            yield Outrun(workload.keys, away=behind, peers=peers, max_bytes=max_bytes)
+            yield workload.plan_outrun(away=behind, peers=peers, max_bytes=max_bytes)
 
 
 def _replicas_of(node: str, layout: StoreLayout) -> Collection[str]:

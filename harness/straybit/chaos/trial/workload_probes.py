@@ -10,15 +10,15 @@ from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.history.records import WORKLOAD_PROBE, WRITE_PROBE
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.capabilities import SpotChecker, TrafficProbe
 from straybit.chaos.workload.kind_probe import find_unmet
-from straybit.chaos.workload.protocol import Workload
 
 
 def symptom_probes(observer: Observer) -> list[HealthProbe]:
     """Return the probes that report how the workloads have felt a fault."""
     history = observer.history
 
-    def symptoms(workload: Workload) -> list[str]:
+    def symptoms(workload: TrafficProbe) -> list[str]:
         observer.fetch_side_faults()
         outages = [period for period in history.periods if period.is_outage]
         since = min((one.began for one in outages if one.ended is None), default=-math.inf)
@@ -30,7 +30,7 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
 def write_probes(observer: Observer) -> list[HealthProbe]:
     """Return the probes that pass once the nodes take writes as they did before the fault."""
 
-    def refusals(workload: Workload) -> list[str]:
+    def refusals(workload: TrafficProbe) -> list[str]:
         is_whole = not (observer.cut_off() or observer.subject.stopped())
         duties = workload.steady_duties(fault_began_at(observer.history), is_whole=is_whole)
         problems = find_unmet(duties, observer.subject.clock)
@@ -39,11 +39,11 @@ def write_probes(observer: Observer) -> list[HealthProbe]:
     return [HealthProbe(WRITE_PROBE, partial(refusals, one)) for one in _probing(observer)]
 
 
-def _probing(observer: Observer) -> list[Workload]:
+def _probing(observer: Observer) -> list[TrafficProbe]:
     workloads = observer.workloads
     if workloads is None or not workloads.is_running or workloads.must_wait():
         return []
-    return [workload for workload in workloads if workload.is_probe]
+    return [workload for workload in TrafficProbe.among(workloads) if workload.is_probe]
 
 
 def find_lag(observer: Observer, since: float) -> list[str]:
@@ -51,6 +51,6 @@ def find_lag(observer: Observer, since: float) -> list[str]:
     fault_at = max(period.began for period in observer.history.periods)
     return [
         line
-        for workload in observer.workloads or ()
+        for workload in SpotChecker.among(observer.workloads or ())
         for line in workload.find_lag(fault_at, since=since)
     ]

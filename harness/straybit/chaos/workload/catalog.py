@@ -2,13 +2,33 @@
 
 from __future__ import annotations
 
+from straybit.chaos.workload.messages.rehearsal import MessageRehearsal
 from straybit.chaos.workload.messages.workload import Messages
 from straybit.chaos.workload.mixed.workload import HotKeys
+from straybit.chaos.workload.once.rehearsal import KeyRehearsal
 from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import Workload
+from straybit.chaos.workload.rehearsal import Rehearsal
+from straybit.chaos.workload.stores.store import Store
 
 WorkloadType = type[Workload]
 
 WORKLOADS: tuple[WorkloadType, ...] = (WriteOnce, HotKeys, Messages)
 BY_NAME = {workload.name: workload for workload in WORKLOADS if workload.name}
 """Those that a test has to ask for."""
+_REHEARSALS: dict[WorkloadType, type[Rehearsal]] = {
+    WriteOnce: KeyRehearsal,
+    Messages: MessageRehearsal,
+}
+
+
+def usual_workloads(store: Store) -> list[WorkloadType]:
+    """Return those that every trial runs on a store."""
+    return [workload for workload in WORKLOADS if not workload.name and workload.suits(store)]
+
+
+def rehearsal_for(store: Store, clock: WorkloadClock) -> Rehearsal:
+    """Return the way to try a store, which must have a usual workload."""
+    workload = usual_workloads(store)[0]
+    return _REHEARSALS[workload](store, clock)

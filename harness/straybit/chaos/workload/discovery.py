@@ -7,16 +7,10 @@ from contextlib import suppress
 
 from straybit.chaos.errors import TargetError
 from straybit.chaos.workload.endpoints import S3Endpoints
-from straybit.chaos.workload.messages.topic import Topic
-from straybit.chaos.workload.messages.workload import Messages
 from straybit.chaos.workload.once.survey import Survey
 from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.protocol import NotReadyError, Opening
 from straybit.chaos.workload.stores.grouping import Groups, divide, group_around
 from straybit.chaos.workload.stores.store import Store
-
-BROKER_TIMEOUT_S = 30.0
-"""The limit for each step of a first try. The cluster may still be forming."""
 
 
 def find_stores(
@@ -45,24 +39,6 @@ def find_stores(
     for part in parts:
         Survey(part, part.path, clock).conclude()
     return parts
-
-
-def survey_store(store: Store, clock: WorkloadClock) -> None:
-    """Try a store whose nodes are known. Raises TargetError if it does not work."""
-    if store.is_broker:
-        survey_broker(store, clock)
-    else:
-        Survey(store, store.path, clock).conclude()
-
-
-def survey_broker(store: Store, clock: WorkloadClock) -> Topic:
-    """Follow a few messages through a broker. Raises TargetError if it does not work."""
-    try:
-        (workload,) = Messages.open(store, Opening(clock=clock, timeout_s=BROKER_TIMEOUT_S))
-    except NotReadyError as error:
-        raise TargetError(str(error)) from None
-    workload.stop()
-    return workload.topic
 
 
 def find_object_store(endpoints: S3Endpoints, clock: WorkloadClock) -> list[Store]:

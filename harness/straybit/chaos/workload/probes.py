@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from straybit.chaos.workload.payloads import payload
 from straybit.chaos.workload.s3_clients import Reply, S3Request
-from straybit.chaos.workload.stores.connection import Connection
+from straybit.chaos.workload.stores.keys import KeyConnection
 from straybit.chaos.workload.stores.quota import Quota
 from straybit.chaos.workload.stores.s3_errors import raise_unless_ok
 from straybit.chaos.workload.traffic import describe_reply
@@ -37,7 +37,7 @@ def ensure_bucket(service: str, send: Send, bucket: str) -> str:
     return f"create bucket through {service} failed: {describe_reply(reply)}"
 
 
-def making_room(send: Send, quota: Quota, connection: Connection) -> Send:
+def making_room(send: Send, quota: Quota, connection: KeyConnection) -> Send:
     """Return a function that sends an upload again if the quota can make room for it."""
 
     def send_within_quota(request: S3Request) -> Reply:

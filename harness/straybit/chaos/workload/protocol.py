@@ -6,7 +6,7 @@ import math
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Sequence
-from contextlib import AbstractContextManager, closing, nullcontext
+from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar, Self, TypeVar
@@ -18,7 +18,6 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.kind_probe import Duty, find_unmet
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.stores.store import Store
-from straybit.chaos.workload.unique_values import UniqueValues
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -115,6 +114,7 @@ class Workload(ABC):
     """One model of data, on one store, during one trial or one storm.
 
     It chooses requests and logs them. Its checker, a `DataFindings`, judges that log.
+    What only some faults or probes need is in the subclasses of `capabilities.py`.
     """
 
     name: ClassVar[str | None] = None
@@ -122,8 +122,6 @@ class Workload(ABC):
     noun: ClassVar[str] = "the workload"
     needs: ClassVar[str] = ""
     """What a description must have for it."""
-    values: UniqueValues | None = None
-    """What faults of data can aim at."""
 
     def __init__(self, store: Store, layout: StoreLayout, clock: WorkloadClock) -> None:
         self.store = store
@@ -169,20 +167,6 @@ class Workload(ABC):
     def stop(self) -> None:  # noqa: B027 - optional
         """End the work that goes on without the pacer, since an audit needs it."""
 
-    def write_now(self) -> None:  # noqa: B027 - optional
-        """Write once through each node and wait for that, if the latest writes are easy to lose."""
-
-    def write_for_flip(self) -> None:
-        """Write the `values` that a flip is waiting for."""
-        self.write_now()
-
-    def follow_flip(self, receiver: str) -> None:  # noqa: B027 - optional
-        """Read those values through the node that has got the flip, if the audit may not."""
-
-    def rushing(self) -> AbstractContextManager[None]:
-        """Return a context manager for the time of a kill, in which it may work harder."""
-        return nullcontext()
-
     def is_within_limits(self, write_count: int, max_writes: int) -> bool:
         """Return whether the steady writes may go on. If not, the layout says why."""
         layout = self.layout
@@ -193,41 +177,14 @@ class Workload(ABC):
             layout.why_stopped = f"{self.noun} stopped at {limit}"
         return not layout.why_stopped
 
-    @property
-    def is_probe(self) -> bool:
-        """Whether its steady traffic shows what the system's own probes do not."""
-        return False
-
-    def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[str]:
-        """Describe the nodes that worked before `fault_at`, and have failed or lagged `since`."""
-        return ()
-
     # -- after them --------------------------------------------------------------------------------
 
-    def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
-        """Return what each round of probes looks for in the steady traffic.
-
-        Unless the cluster `is_whole`, a node may lack its peers, so any one node is enough.
-        """
-        return ()
-
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
-        """Return the other kinds that have worked. They are tried once the other probes pass.
+        """Return the kinds that have worked, and that are tried once all probes pass.
 
         An operation of the steady traffic counts, too, if it began at `shown_since` or later.
         """
         return ()
-
-    def find_lag(self, fault_at: float, *, since: float) -> Iterable[str]:
-        """Read during the traffic. Describe each node that lacks a write from before `since`."""
-        return ()
-
-    def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
-        """Return a check that the other nodes work as they must, after one has refused a file.
-
-        By default they owe nothing, since a store need not fail over.
-        """
-        return lambda: True
 
     @abstractmethod
     def begin_audit(self, audit: Audit) -> None:
@@ -236,10 +193,6 @@ class Workload(ABC):
     @abstractmethod
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
         """Read what the audit has yet to see. `is_late` means that the budget is used up."""
-
-    def find_new_harm(self) -> Iterable[str]:
-        """Read outside a trial, and describe the harm that no audit has found."""
-        return ()
 
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
         """Return probes for after the trial, each of which must pass at some time, in order."""

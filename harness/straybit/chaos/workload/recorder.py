@@ -29,7 +29,8 @@ from straybit.chaos.history.operations import (
     digest_of,
 )
 from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
-from straybit.chaos.workload.stores.connection import CountedValues, RefusedError, UnmetError
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.keys import CountedValues
 from straybit.chaos.workload.stores.s3_errors import ReplyError
 from straybit.quoting import gate
 

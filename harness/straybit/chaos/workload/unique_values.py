@@ -41,6 +41,10 @@ class UniqueValues(ABC):
     def shows_copies(self) -> bool:
         """Whether a read through a node tells what that node has."""
 
+    def has_whole_copy(self, node: str) -> bool:
+        """Return whether a node is known to store all of these values itself."""
+        return self.shows_copies and node in self.layout.replicas
+
     @abstractmethod
     def kept_keys(self) -> set[str]:
         """Return the keys that the store must keep."""

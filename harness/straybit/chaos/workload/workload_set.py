@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import TypeVar
 
+from straybit.chaos.workload.capabilities import Rusher, ValueWriter
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions, Workload, on_each
 from straybit.chaos.workload.unique_values import UniqueValues
@@ -39,7 +40,7 @@ class WorkloadSet:
 
     def unique_values(self) -> list[UniqueValues]:
         """Return the data of each store, for a fault that aims at it."""
-        return [workload.values for workload in self if workload.values]
+        return [writer.values for writer in ValueWriter.among(self)]
 
     def by_type(self) -> list[list[Workload]]:
         """Return the workloads of each kind."""
@@ -84,16 +85,16 @@ class WorkloadSet:
 
     @contextmanager
     def rushing(self) -> Iterator[None]:
-        """See `Workload.rushing`."""
+        """See `Rusher`."""
         with ExitStack() as stack:
-            for workload in self:
+            for workload in Rusher.among(self):
                 stack.enter_context(workload.rushing())
             yield
 
     def write_now(self) -> None:
         """Write once through each node, and wait for the results."""
         for workloads in self.by_type():
-            on_each_store(lambda workload: workload.write_now(), workloads)
+            on_each_store(lambda writer: writer.write_now(), ValueWriter.among(workloads))
 
     def write_unless_waiting(self) -> None:
         """Call `write_now`, unless that could take a fault."""

@@ -9,15 +9,10 @@ from os.path import commonprefix
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.stores.driver import (
-    ABSENT_KEY,
-    FollowerError,
-    LoginError,
-    before_sending,
-    ranges_of,
-)
+from straybit.stores.capabilities import LogDriver
+from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.http import HttpDriver, StatusError
-from straybit.stores.log_driver import LogDriver
+from straybit.stores.keys import ABSENT_KEY, ranges_of
 from straybit.stores.settings import DEFAULT, StoreSettings
 
 _CHUNK_BYTES = 65_536
@@ -59,12 +54,12 @@ class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
         return f"kv/{self.run.name}/{key}?{options}"
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         if self._ask("PUT", self._path(key), value) is not True:
             raise OSError("Consul has not confirmed the write")
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection. Consul compares versions, and no value is ever written twice."""
+        """See ConditionalWriter. Consul compares versions, and no value is ever written twice."""
         version = 0
         if expected is not None:
             with before_sending():
@@ -76,16 +71,16 @@ class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
             raise UnmetError("the key has another value")
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         self._ask("DELETE", self._path(key))
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         mode = "" if self.settings.consistency == DEFAULT else self.settings.consistency
         return next(map(_value_in, self._ask("GET", self._path(key, mode))), None)
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Connection."""
+        """See BatchReader."""
         return {
             pair["Key"].partition("/")[2]: _value_in(pair)
             for prefix in map(commonprefix, ranges_of(keys))
@@ -93,7 +88,7 @@ class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
         }
 
     def require_leader(self) -> None:
-        """See Connection."""
+        """See LeaderQuery."""
         if self._statistics().get("leader") != "true":
             raise FollowerError
 

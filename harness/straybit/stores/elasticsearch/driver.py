@@ -13,8 +13,10 @@ from http.client import HTTPConnection
 from typing import Any, ClassVar, NamedTuple
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.stores.keys import RelayedValues
 from straybit.chaos.workload.stores.limits import Limit
-from straybit.stores.driver import FollowerError, LoginError, batches_of, before_sending
+from straybit.stores.capabilities import Flusher, LateSaver
+from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.elasticsearch.room import find_aliases, find_flood_stage
 from straybit.stores.elasticsearch.settings import (
     ElasticsearchSettings,
@@ -22,6 +24,7 @@ from straybit.stores.elasticsearch.settings import (
     users_settings,
 )
 from straybit.stores.http import HttpDriver, StatusError
+from straybit.stores.keys import batches_of
 from straybit.stores.listeners import Listener
 
 _NO_INDEX = "index_not_found_exception"
@@ -70,7 +73,7 @@ class _ClusterState(NamedTuple):
     copies: list[_Copy]
 
 
-class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
+class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver):
     """Uses only the requests that both stores have."""
 
     settings_type = ElasticsearchSettings
@@ -117,11 +120,11 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
             raise OSError(f"the result of the write is {result}")
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self._write("PUT", key, value)
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection. The server compares versions, and no value is ever written twice."""
+        """See ConditionalWriter. The server compares versions, and no value is written twice."""
         with before_sending():
             (document,) = self._documents([key])
             if _value_in(document) != expected:
@@ -133,23 +136,24 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
         self._write("PUT", key, value, condition)
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         self._write("DELETE", key, None)
 
     def get(self, key: str) -> bytes | None:
-        """See Connection. The node chooses a copy."""
+        """See KeyConnection. The node chooses a copy."""
         (document,) = self._documents([key])
         return _value_in(document)
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Connection. With `_local`, another copy would answer for one that has failed."""
-        options = "?preference=_only_local" if self._needs_copy() else ""
+        """See BatchReader. With `_local`, another copy would answer for a failed one."""
+        needs_copy = self._needs_copy()
+        options = "?preference=_only_local" if needs_copy else ""
         values = {}
         for batch in batches_of(keys):
             for key, document in zip(batch, self._documents(batch, options), strict=True):
                 if (value := _value_in(document)) is not None:
                     values[key] = value
-        return values
+        return values if needs_copy else RelayedValues(values)
 
     def _needs_copy(self) -> bool:
         """Return False only if every copy works, and is on another node."""
@@ -209,11 +213,11 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
                 yield from find_flood_stage(cluster, disk)
 
     def flush(self) -> None:
-        """See Driver."""
+        """See Flusher."""
         self._ask("POST", f"{self.run.name}/_flush")
 
     def save_folder(self) -> str:
-        """See Driver. With `async`, new writes stay in memory until the next sync."""
+        """See LateSaver. With `async`, new writes stay in memory until the next sync."""
         for node in self._ask("GET", "_nodes/_local/stats/fs").get("nodes", {}).values():
             for folder in node.get("fs", {}).get("data", ()):
                 return str(folder["path"])
@@ -257,7 +261,7 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings]):
             ) from None
 
     def require_leader(self) -> None:
-        """See Connection. Until there is an index, that is the elected master."""
+        """See LeaderQuery. Until there is an index, that is the elected master."""
         state = self._state()
         primaries = [copy.node for copy in state.copies if copy.is_primary and copy.is_active]
         leaders = primaries if state.copies else [state.master]

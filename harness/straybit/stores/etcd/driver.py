@@ -12,9 +12,10 @@ from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit
-from straybit.stores.driver import ABSENT_KEY, BATCH, FollowerError, LoginError, ranges_of
+from straybit.stores.capabilities import LogDriver
+from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.http import HttpDriver, HttpReply, StatusError, exchange
-from straybit.stores.log_driver import LogDriver
+from straybit.stores.keys import ABSENT_KEY, BATCH, ranges_of
 from straybit.stores.settings import StoreSettings
 
 TOKEN_LIFETIME_S = 60.0
@@ -75,11 +76,11 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
         return {"key": self._key(first), "range_end": self._key(f"{last}~")}
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self.ask("/v3/kv/put", {"key": self._key(key), "value": _encode(value)})
 
     def add_many(self, values: Mapping[str, bytes]) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         puts = [{"key": self._key(key), "value": _encode(value)} for key, value in values.items()]
         if len(puts) == 1:
             self.ask("/v3/kv/put", puts[0])
@@ -87,7 +88,7 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
             self.ask("/v3/kv/txn", {"success": [{"request_put": put} for put in puts]})
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection."""
+        """See ConditionalWriter."""
         condition = {"target": "CREATE", "create_revision": "0"}
         if expected is not None:
             condition = {"target": "VALUE", "value": _encode(expected)}
@@ -97,16 +98,16 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
             raise UnmetError("the key has another value")
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         self.ask("/v3/kv/deleterange", {"key": self._key(key)})
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         is_local = self.settings.consistency == "serializable"
         return self._values({"key": self._key(key), "serializable": is_local}).get(key)
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Connection."""
+        """See BatchReader."""
         values = {}
         for first, last in ranges_of(keys):
             values.update(self._values({**self._range(first, last), "serializable": True}))
@@ -120,7 +121,7 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
         return values
 
     def require_leader(self) -> None:
-        """See Connection."""
+        """See LeaderQuery."""
         status = self.ask("/v3/maintenance/status", {})
         if status.get("leader") != status["header"]["member_id"]:
             raise FollowerError

@@ -14,6 +14,8 @@ from contextlib import closing, suppress
 from functools import partial
 from typing import Self
 
+from straybit.chaos.workload.stores.broker import LogReader
+
 # On Python 3.11 and 3.12, the library loads each of its schemas with a deprecated function.
 with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
     from kafka import errors
@@ -23,13 +25,7 @@ from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.stores.broker import LOG_KINDS, POLL_S, LogPage, Message, Position
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.stores.broker import BrokerDriver
-from straybit.stores.driver import (
-    FollowerError,
-    LoginError,
-    ServerError,
-    T,
-    before_sending,
-)
+from straybit.stores.driver import FollowerError, LoginError, ServerError, T, before_sending
 from straybit.stores.kafka import requests
 from straybit.stores.kafka.channel import MECHANISMS, Channel, supported_among
 from straybit.stores.kafka.consumer import GroupMember
@@ -54,7 +50,7 @@ _ALL_REPLICAS = -1
 _TOPIC_PREFIX = "straybit_"
 
 
-class KafkaDriver(BrokerDriver[KafkaSettings, Channel]):
+class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
     """Each topic has one partition, whose leader takes the messages."""
 
     settings_type = KafkaSettings
@@ -259,7 +255,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel]):
             self._member = None
 
     def read_log(self, topic: str, start: Mapping[int, int]) -> LogPage | None:
-        """See BrokerConnection. A copy ends at its high watermark."""
+        """See LogReader. A copy ends at its high watermark."""
         placement = self._view(topic).placement
         if placement is None:
             return LogPage([], is_last=True)

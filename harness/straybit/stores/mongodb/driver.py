@@ -11,13 +11,9 @@ from pymongo import collection, errors
 from pymongo.read_concern import ReadConcern
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.stores.driver import (
-    Driver,
-    FollowerError,
-    LoginError,
-    batches_of,
-    before_sending,
-)
+from straybit.stores.capabilities import CandidacyQuery, Flusher
+from straybit.stores.driver import FollowerError, LoginError, before_sending
+from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.listeners import Listener
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 
@@ -68,7 +64,7 @@ class MongodbSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class MongodbDriver(Driver[MongodbSettings, _Client]):
+class MongodbDriver(KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery):
     """Each client talks to one member, and so needs none of the names that the members announce."""
 
     settings_type = MongodbSettings
@@ -154,17 +150,17 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
         self._has_collection = True
 
     def add(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         with self._writing() as documents:
             documents.insert_one({"_id": key, "value": value})
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         with self._writing() as documents:
             documents.replace_one({"_id": key}, {"value": value}, upsert=True)
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection."""
+        """See ConditionalWriter."""
         if expected is None:
             self.add(key, value)
             return
@@ -174,7 +170,7 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
                 raise UnmetError("the key has another value")
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         with self._writing() as documents:
             documents.delete_one({"_id": key})
 
@@ -186,7 +182,7 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
     # -- reads -------------------------------------------------------------------------------------
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         return self._wherever(lambda member: member._get_here(key))
 
     def _get_here(self, key: str) -> bytes | None:
@@ -199,7 +195,7 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
             return None if found is None else _value_in(found)
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Connection."""
+        """See BatchReader."""
         values = {}
         for batch in batches_of(keys):
             with self._collection() as documents:
@@ -211,7 +207,7 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
     # -- the node ----------------------------------------------------------------------------------
 
     def require_leader(self) -> None:
-        """See Connection."""
+        """See LeaderQuery."""
         member = self._admin("isMaster")  # MongoDB 4.2 may not know `hello`
         if member.get("isreplicaset"):
             raise FollowerError(
@@ -236,12 +232,12 @@ class MongodbDriver(Driver[MongodbSettings, _Client]):
             yield Listener(own, effect, "Set `database` to another one")
 
     def require_candidacy(self) -> None:
-        """See Driver."""
+        """See CandidacyQuery."""
         if self._admin("isMaster").get("passive"):
             raise FollowerError("its priority is 0")
 
     def flush(self) -> None:
-        """See Driver. A member waits 15 s before it shuts down, so it is killed before that."""
+        """See Flusher. A member waits 15 s before it shuts down, so it is killed before that."""
         self._admin("fsync")
 
     def require_health(self) -> None:

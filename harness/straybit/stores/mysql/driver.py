@@ -155,7 +155,7 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
     # -- the node ----------------------------------------------------------------------------------
 
     def require_leader(self) -> None:
-        """See Connection."""
+        """See LeaderQuery."""
         if self._sources() or self.ask("SELECT @@read_only").rows[0][0] not in (0, "OFF"):
             raise FollowerError("it is a replica")
 

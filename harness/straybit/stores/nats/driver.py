@@ -16,7 +16,14 @@ from nats.errors import Error
 from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
-from straybit.chaos.workload.stores.broker import LOG_KINDS, POLL_S, LogPage, Message, Position
+from straybit.chaos.workload.stores.broker import (
+    LOG_KINDS,
+    POLL_S,
+    LogPage,
+    LogReader,
+    Message,
+    Position,
+)
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.stores.broker import MAX_COPIES, BrokerDriver
@@ -64,7 +71,7 @@ class NatsSettings(StoreSettings, frozen=True, kw_only=True):
         return msgspec.structs.replace(self, replicas=self.replicas or min(count, MAX_COPIES))
 
 
-class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
+class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
     """Each server takes messages. A connection has an event loop, which runs during its calls."""
 
     settings_type = NatsSettings
@@ -211,7 +218,7 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext]):
         return not (consumer.num_pending or consumer.num_ack_pending)
 
     def read_log(self, topic: str, start: Mapping[int, int]) -> LogPage | None:
-        """See BrokerConnection."""
+        """See LogReader."""
         try:
             group = self._group_of(topic)
         except _MissingError:

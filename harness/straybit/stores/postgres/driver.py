@@ -12,9 +12,9 @@ from pg8000.exceptions import DatabaseError
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.chaos.workload.stores.replication import EndlessLogError
+from straybit.stores.capabilities import LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.listeners import Listener
-from straybit.stores.log_driver import LogDriver
 from straybit.stores.postgres import patroni
 from straybit.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
@@ -167,7 +167,7 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
             patroni.is_synchronous(self.node.address_of(port), self.timeout_s)
 
     def require_leader(self) -> None:
-        """See Connection."""
+        """See LeaderQuery."""
         if self._is_standby():
             raise FollowerError
 

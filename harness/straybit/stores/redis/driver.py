@@ -19,16 +19,10 @@ from redis.exceptions import MovedError, NoPermissionError
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit, Unit
-from straybit.stores.driver import (
-    BATCH,
-    Driver,
-    FollowerError,
-    LoginError,
-    batches_of,
-    before_sending,
-)
+from straybit.stores.capabilities import LateSaver, LogDriver
+from straybit.stores.driver import FollowerError, LoginError, before_sending
+from straybit.stores.keys import BATCH, KeyDriver, batches_of
 from straybit.stores.listeners import Listener
-from straybit.stores.log_driver import LogDriver
 from straybit.stores.settings import Count, StoreSettings
 
 MAX_LAG_S = 2
@@ -70,7 +64,7 @@ class _SocketConnection(redis.Connection):
         return str(exception)  # redis-py would add its default address
 
 
-class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
+class RedisDriver(KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSaver):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and refuses writes."""
 
     settings_type = RedisSettings
@@ -130,11 +124,11 @@ class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
     # -- keys that are written once ----------------------------------------------------------------
 
     def add(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self.add_many({key: value})
 
     def add_many(self, values: Mapping[str, bytes]) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         if self._own_tag is None:
             with before_sending():
                 self._own_tag = self._find_own_tag()
@@ -159,7 +153,7 @@ class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
         return f"{self.run.name}:{{{tag}}}"
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Connection."""
+        """See BatchReader."""
         values = {}
         for tag in sorted(self.run.partitions) or [0]:
             with suppress(FollowerError):  # that hash is on another shard
@@ -184,22 +178,22 @@ class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
     # -- keys of an application --------------------------------------------------------------------
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self._write_anywhere("SET", self._name_of(key), value)
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection."""
+        """See ConditionalWriter."""
         if expected is None:
             self._write_anywhere("SET", self._name_of(key), value, "NX")
         else:
             self._write_anywhere("EVAL", _REPLACE, 1, self._name_of(key), value, expected)
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         self._write_anywhere("DEL", self._name_of(key))
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         value: bytes | None = self._wherever(lambda node: node.ask("GET", self._name_of(key)))
         return value
 
@@ -282,7 +276,7 @@ class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
     # -- the node ----------------------------------------------------------------------------------
 
     def require_leader(self) -> None:
-        """See Connection."""
+        """See LeaderQuery."""
         if "role:master" not in self._text("INFO", "replication"):
             raise FollowerError
 
@@ -313,7 +307,7 @@ class RedisDriver(Driver[RedisSettings, redis.Connection], LogDriver):
                 self.ask("UNLINK", name)
 
     def save_folder(self) -> str:
-        """See Driver."""
+        """See LateSaver."""
         _, schedule = self.ask("CONFIG", "GET", "save")
         _, folder = self.ask("CONFIG", "GET", "dir")
         return str(folder, errors="replace") if schedule else ""

@@ -7,11 +7,12 @@ import pytest
 from straybit.backends.clock import LIVE
 from straybit.chaos.faults.own_copy import CopyEvidence, find_evidence
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection
 from straybit.chaos.workload.stores.store import Store
 
 
-class NewNode(Connection):
+class NewNode(KeyConnection, BatchReader):
     """A node and its arrival. `alone`, `own` and `shared` say how many writes each place has."""
 
     def __init__(self, *, alone, own, shared):

@@ -25,7 +25,7 @@ from straybit.chaos.workload.messages.ledger import MessageLedger, at_position, 
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import Recorder, describe_error, next_event
-from straybit.chaos.workload.stores.broker import BrokerConnection
+from straybit.chaos.workload.stores.broker import BrokerConnection, LogReader
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.unique_values import UniqueValues
@@ -107,8 +107,7 @@ class Topic(UniqueValues):
     @contextmanager
     def _connection(self, node: str, timeout_s: float | None = None) -> Iterator[BrokerConnection]:
         with self.store.connection(node, timeout_s) as connection:
-            assert isinstance(connection, BrokerConnection)
-            yield connection
+            yield BrokerConnection.of(connection)
 
     # -- producers ---------------------------------------------------------------------------------
 
@@ -164,9 +163,7 @@ class Topic(UniqueValues):
 
     def new_consumer(self, node: str) -> BrokerConnection:
         """Return a connection for `consume`, which the caller closes."""
-        connection = self.store.connect(node, self.store.timeout_s)
-        assert isinstance(connection, BrokerConnection)
-        return connection
+        return BrokerConnection.of(self.store.connect(node, self.store.timeout_s))
 
     def consume(self, node: str, consumer: BrokerConnection) -> int:
         """Receive, log and acknowledge, in this order. Return the count, and raise any error."""
@@ -207,7 +204,7 @@ class Topic(UniqueValues):
         def read_page() -> tuple[list[LoggedMessage], bool]:
             nonlocal empty_pages
             start = dict(reading.offsets)
-            if (page := connection.read_log(self.name, start)) is None:
+            if (page := LogReader.of(connection).read_log(self.name, start)) is None:
                 raise NoCopyError("it has no copy of the topic")
             for partition, offset in filter(None, (one.position for one in page.messages)):
                 reading.offsets[partition] = max(reading.offsets.get(partition, 0), offset + 1)

@@ -10,6 +10,13 @@ from typing import Self
 from straybit.chaos.checkers.availability import find_symptoms, required_writers
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.capabilities import (
+    FlipFollower,
+    SpotChecker,
+    SurvivorWatcher,
+    TrafficProbe,
+    ValueWriter,
+)
 from straybit.chaos.workload.kind_probe import Attempt, Duty
 from straybit.chaos.workload.messages.audit import TopicAudit, sweep
 from straybit.chaos.workload.messages.seeding import fill_reserve, seed, send_first_messages
@@ -22,7 +29,6 @@ from straybit.chaos.workload.protocol import (
     NextRound,
     Opening,
     Owed,
-    Workload,
     layout_for_next_round,
 )
 from straybit.chaos.workload.recorder import next_event
@@ -33,7 +39,7 @@ MAX_FAILURES = 2
 """How many failed sends through a node chance cannot explain."""
 
 
-class Messages(Workload):
+class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWatcher):
     """Sends and consumes messages through every node. `checkers/messages/` judges them."""
 
     _audit: TopicAudit
@@ -49,7 +55,7 @@ class Messages(Workload):
     @classmethod
     def suits(cls, store: Store) -> bool:
         """See Workload."""
-        return store.is_broker
+        return bool(store.nodes_with(Kind.SEND))
 
     @classmethod
     def open(cls, store: Store, opening: Opening) -> list[Self]:
@@ -97,11 +103,11 @@ class Messages(Workload):
         self._consumers.stop()
 
     def write_now(self) -> None:
-        """See Workload."""
+        """See ValueWriter."""
         self.topic.write_through(self.layout.writers)
 
     def follow_flip(self, receiver: str) -> None:
-        """See Workload. A queue delivers each message once, and so from only one of its copies."""
+        """See FlipFollower. A queue delivers each message once, from only one of its copies."""
         for node in self.layout.writers if self.layout.is_queue else ():
             if node in (receiver, f"{receiver}#1"):  # the first replica has both names
                 keys = self.topic.keys_of_run()
@@ -110,17 +116,17 @@ class Messages(Workload):
 
     @property
     def is_probe(self) -> bool:
-        """See Workload."""
+        """See TrafficProbe."""
         return True
 
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[str]:
-        """See Workload."""
+        """See TrafficProbe."""
         return find_symptoms(self.topic.so_far(), fault_at, since=since)
 
     # -- after them --------------------------------------------------------------------------------
 
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> list[Duty]:
-        """See Workload."""
+        """See TrafficProbe."""
         seen_until = next_event()
 
         def new_sends(nodes: Sequence[str]) -> list[Attempt]:
@@ -136,7 +142,7 @@ class Messages(Workload):
         return [Duty(Kind.SEND, nodes, new_sends, required=required, max_failures=MAX_FAILURES)]
 
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[str]:
-        """See Workload."""
+        """See SpotChecker."""
         sent = self.topic.findings().sent.items()
         keys = {key for key, send in sent if send.is_ok and send.ended < since}
         for node in self.layout.replicas:
@@ -144,7 +150,7 @@ class Messages(Workload):
                 yield f"{node} had not caught up"
 
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
-        """See Workload. They must take a new message, and deliver it with all earlier ones."""
+        """See SurvivorWatcher. They must take a new message, and deliver all up to that one."""
         survivors = [node for node in self.layout.writers if node not in down]
         if not survivors:
             return lambda: True
@@ -177,7 +183,7 @@ class Messages(Workload):
             return self._audit.conclude()
 
     def find_new_harm(self) -> Iterator[str]:
-        """See Workload. The audit has left nothing in a queue."""
+        """See SpotChecker. The audit has left nothing in a queue."""
         findings = self.topic.findings()
         for node in sorted(set(self.layout.replicas) - findings.unreadable.keys()):
             if lacked := self.topic.lacked_by(node, self.topic.kept_keys() - findings.lost):

@@ -12,7 +12,14 @@ from straybit.chaos.workload.mixed.keys import HotKey, KeyPool
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each, read_each
 from straybit.chaos.workload.recorder import OperationLog, Recorder
-from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.keys import (
+    ConditionalWriter,
+    Deleter,
+    KeyConnection,
+    Lister,
+    StagedWriter,
+)
 from straybit.chaos.workload.stores.room import Room
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 
@@ -25,7 +32,7 @@ READERS_PER_NODE = 8
 class KeyRequests:
     """Methods name values as the log does, and raise the errors of the client."""
 
-    connection: Connection
+    connection: KeyConnection
     recorder: Recorder
     has_objects: bool
     room: Room
@@ -37,7 +44,7 @@ class KeyRequests:
         connection, call = self.connection, self.recorder.call
         self.room.take(1, size if self.has_objects else SMALL_BYTES)
         if kind is Kind.DELETE:
-            call(Delete(key.name), partial(connection.delete, key.name))
+            call(Delete(key.name), partial(Deleter.of(connection).delete, key.name))
             return None
         value, body = key.new_value(size if self.has_objects else 0)
         if kind is Kind.PUT:
@@ -46,10 +53,10 @@ class KeyRequests:
             old_body = None if expected is None else key.body_of(expected)
             call(
                 PutIf(key.name, value, expected),
-                partial(connection.put_if, key.name, body, old_body),
+                partial(ConditionalWriter.of(connection).put_if, key.name, body, old_body),
             )
         else:
-            with connection.staged(kind, key.name, body) as finish:
+            with StagedWriter.of(connection).staged(kind, key.name, body) as finish:
                 call(Put(key.name, value, how=str(kind)), finish)
         key.last_value = value
         return value
@@ -65,7 +72,7 @@ class KeyRequests:
         """Return the values of those keys that exist."""
 
         def send() -> dict[str, str | None]:
-            sizes = self.connection.list_sizes(neighbours[0].name[:-1])
+            sizes = Lister.of(self.connection).list_sizes(neighbours[0].name[:-1])
             listed = (key for key in neighbours if key.name in sizes)
             return {key.name: key.name_of_size(sizes[key.name]) for key in listed}
 
@@ -91,7 +98,8 @@ class LoggedKeys:
             self.log, self.clock.now, Origin.MIXED, node=node, store=self._name, stage=stage
         )
         with self.store.connection(node, timeout_s) as connection:
-            yield KeyRequests(connection, recorder, self.store.stores_objects, self.store.room)
+            client = KeyConnection.of(connection)
+            yield KeyRequests(client, recorder, self.store.stores_objects, self.store.room)
 
     def read_back(
         self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]

@@ -27,6 +27,7 @@ from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each, read_each
 from straybit.chaos.workload.recorder import OperationLog, Recorder, describe_error, next_event
 from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError
+from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection, RelayedValues
 from straybit.chaos.workload.stores.store import KeyPath, Store
 from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import body_of, make_key, text_of, value_of
@@ -56,6 +57,8 @@ class UniqueKeys(UniqueValues):
         )
         self.readers = path.readers
         """The nodes whose data is awaited before the fault."""
+        self.without_copy: set[str] = set()
+        """The nodes whose last answer came from other nodes, because they keep no copy."""
         self.run = store.new_run()
         self.acknowledged: list[str] = []
         self.steady: list[str] = []
@@ -115,8 +118,9 @@ class UniqueKeys(UniqueValues):
         try:
             store.room.take(1, len(key) + len(value))
             with self._writing_connection(node) as connection:
-                send = connection.add if self.path.write is Kind.ADD else connection.put
-                store.quota.upload(partial(recorder.write, key, value, send), connection)
+                client = KeyConnection.of(connection)
+                send = client.add if self.path.write is Kind.ADD else client.put
+                store.quota.upload(partial(recorder.write, key, value, send), client)
         except Exception as error:
             self._note_failure(node, [key], error)
             return Attempt(node, describe_error(error))
@@ -137,7 +141,7 @@ class UniqueKeys(UniqueValues):
                     self.log.count_repeats_of(key)
                 self.load_count += count
                 self.store.room.take(count, _size_of(values))
-                recorder.write_many(values, connection.add_many)
+                recorder.write_many(values, KeyConnection.of(connection).add_many)
         except Exception as error:
             self._note_failure(node, values, error)
         else:
@@ -237,6 +241,10 @@ class UniqueKeys(UniqueValues):
         """See UniqueValues."""
         return not self.path.reads_singly
 
+    def has_whole_copy(self, node: str) -> bool:
+        """See UniqueValues. A node without a copy must still show every write."""
+        return super().has_whole_copy(node) and node not in self.without_copy
+
     def kept_keys(self) -> set[str]:
         """See UniqueValues."""
         return set(self.so_far().promised)
@@ -272,14 +280,20 @@ class UniqueKeys(UniqueValues):
     ) -> Mapping[str, bytes]:
         """Return whatever was listed, and raise the client's errors."""
         with self.store.connection(recorder.node) as connection:
-            if not self.path.reads_singly:
-                return recorder.read(List(None if is_all else tuple(keys)), keys, connection.read)
-            read_each(keys, partial(self._get_from_every_server, recorder, connection))
-        return {}
+            if self.path.reads_singly:
+                read_each(keys, partial(self._get_from_every_server, recorder, connection))
+                return {}
+            request = List(None if is_all else tuple(keys))
+            values = recorder.read(request, keys, BatchReader.of(connection).read)
+        if isinstance(values, RelayedValues):
+            self.without_copy.add(recorder.node)
+        else:
+            self.without_copy.discard(recorder.node)
+        return values
 
     def _get_from_every_server(self, recorder: Recorder, connection: Connection, key: str) -> None:
         def get_digest() -> str | None:
-            value = connection.get(key)
+            value = KeyConnection.of(connection).get(key)
             return None if value is None else digest_of(value)
 
         for _ in range(self.store.server_count):

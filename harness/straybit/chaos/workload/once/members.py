@@ -2,12 +2,26 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterator, Mapping
 
 from straybit.chaos.checkers.readings import Reading, StoreLog, find_owed
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.capabilities import Capability
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.stores.members import without
+
+
+class MemberFollower(Capability):
+    """For `Join` and `Retire`: a workload that can go on while its store's nodes change."""
+
+    @abstractmethod
+    def admit(self, node: str) -> Newcomer | None:
+        """Expect the data on a node that the store has just got, if it can show its own copy."""
+
+    @abstractmethod
+    def dismiss(self, node: str) -> None:
+        """Go on without a node that has left the store."""
 
 
 def remove_from_layout(keys: UniqueKeys, node: str) -> None:

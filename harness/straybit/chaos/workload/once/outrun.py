@@ -10,11 +10,13 @@ Those keys can then reach the node only in a full copy, and the audit reads them
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.history.full_copy import FullCopy, describe_filler
+from straybit.chaos.workload.capabilities import Capability
 from straybit.chaos.workload.once.filler import Filler
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.recorder import describe_error
@@ -23,6 +25,14 @@ from straybit.chaos.workload.stores.replication import EndlessLogError
 
 MARKED_KEYS = 500
 """A copy that lacks one write in a hundred has all of these less than once in a hundred times."""
+
+
+class LogOutrunner(Capability):
+    """For `outrun_log`: a workload whose audit can check a full copy."""
+
+    @abstractmethod
+    def plan_outrun(self, *, away: Sequence[str], peers: Sequence[str], max_bytes: float) -> Outrun:
+        """Return the way to leave some replicas behind their peers."""
 
 
 class Outrun:

@@ -16,11 +16,13 @@ from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, fin
 from straybit.chaos.history.operations import Operation, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.capabilities import Rusher, SpotChecker, TrafficProbe, ValueWriter
 from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
 from straybit.chaos.workload.once.bursts import Bursts
 from straybit.chaos.workload.once.fence import has_caught_up
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.once.members import Newcomer, remove_from_layout
+from straybit.chaos.workload.once.members import MemberFollower, Newcomer, remove_from_layout
+from straybit.chaos.workload.once.outrun import LogOutrunner, Outrun
 from straybit.chaos.workload.once.rounds import KeyRounds
 from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
 from straybit.chaos.workload.once.traffic import SteadyKeys
@@ -33,7 +35,6 @@ from straybit.chaos.workload.protocol import (
     NotReadyError,
     Opening,
     Owed,
-    Workload,
     on_each,
 )
 from straybit.chaos.workload.recorder import next_event
@@ -44,7 +45,7 @@ FAILURES_OF_SHARD = 10
 """How many failed writes chance cannot explain. A shard refuses the keys of all others."""
 
 
-class WriteOnce(Workload):
+class WriteOnce(ValueWriter, TrafficProbe, SpotChecker, Rusher, MemberFollower, LogOutrunner):
     """Writes a new key through every node, again and again. Faults of data aim at its `keys`."""
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
@@ -128,22 +129,26 @@ class WriteOnce(Workload):
         self._send_through = send_through
 
     def admit(self, node: str) -> Newcomer | None:
-        """Expect the data on a node that the store has just got, if it can show its own copy."""
+        """See MemberFollower."""
         if node not in self.keys.path.readers or not self.keys.shows_copies:
             return None
         # The traffic may have started anew by the time that the node is ready.
         return Newcomer(self.keys, node, lambda nodes: self._send_through(nodes))  # noqa: PLW0108
 
     def dismiss(self, node: str) -> None:
-        """Go on without a node that has left the store."""
+        """See MemberFollower."""
         remove_from_layout(self.keys, node)
 
+    def plan_outrun(self, *, away: Sequence[str], peers: Sequence[str], max_bytes: float) -> Outrun:
+        """See LogOutrunner."""
+        return Outrun(self.keys, away=away, peers=peers, max_bytes=max_bytes)
+
     def rushing(self) -> AbstractContextManager[None]:
-        """See Workload."""
+        """See Rusher."""
         return nullcontext() if self._bursts is None else self._bursts.rushing()
 
     def write_now(self) -> None:
-        """See Workload."""
+        """See ValueWriter."""
         self.keys.write_through(self.layout.writers)
 
     def write_for_flip(self) -> None:
@@ -158,17 +163,17 @@ class WriteOnce(Workload):
 
     @property
     def is_probe(self) -> bool:
-        """See Workload."""
+        """See TrafficProbe."""
         return self.keys.path.write not in self.store.probed_kinds
 
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[str]:
-        """See Workload."""
+        """See TrafficProbe."""
         return find_symptoms(self.keys.steady_so_far(), fault_at, since=since)
 
     # -- after them --------------------------------------------------------------------------------
 
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> list[Duty]:
-        """See Workload."""
+        """See TrafficProbe."""
         seen_until = next_event()
 
         def new_writes(nodes: Sequence[str]) -> list[Attempt]:
@@ -197,7 +202,7 @@ class WriteOnce(Workload):
         return Duty(kind, nodes, send, required=required, max_failures=max_failures)
 
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[str]:
-        """See Workload. If each key takes a request, only those around the fault are read.
+        """See SpotChecker. If each key takes a request, only those around the fault are read.
 
         The others are left to the last audit, or a trial would slow down with each fault.
         """
@@ -285,7 +290,7 @@ class WriteOnce(Workload):
     # -- outside a trial ---------------------------------------------------------------------------
 
     def find_new_harm(self) -> list[str]:
-        """See Workload."""
+        """See SpotChecker."""
         holdings = self.keys.read_everywhere(TrialStage.INTERLUDE)
         unreadable = check_ledger(self.keys.so_far()).unreadable
         failed = [one for one in holdings.values() if one.error and one.node not in unreadable]

@@ -1,4 +1,4 @@
-"""What the client of a broker adds to a `Connection`. A *topic* is a log or a queue."""
+"""The capabilities of a `Connection` to a broker. A *topic* is a log or a queue."""
 
 from __future__ import annotations
 
@@ -14,8 +14,6 @@ QUEUE_KINDS = frozenset({Kind.SEND, Kind.RECEIVE})
 LOG_KINDS = QUEUE_KINDS | {Kind.READ_LOG}
 POLL_S = 0.2
 """How long `receive` waits for a first message."""
-
-_NO_KEYS = "a broker has no keys"
 
 
 class Position(NamedTuple):
@@ -47,7 +45,10 @@ class ChecksumError(OSError):
 
 
 class BrokerConnection(Connection):
-    """A connection that has called `receive` is a consumer, and is used for nothing else."""
+    """The capability for `SEND` and `RECEIVE`.
+
+    A connection that has called `receive` is a consumer, and is used for nothing else.
+    """
 
     @abstractmethod
     def create_topic(self, topic: str) -> None:
@@ -83,21 +84,17 @@ class BrokerConnection(Connection):
         A topic that no longer exists is drained.
         """
 
+
+class LogReader(Connection):
+    """The capability for `READ_LOG`. A queue lacks it."""
+
+    @abstractmethod
     def read_log(self, topic: str, start: Mapping[int, int]) -> LogPage | None:
         """Read from these offsets on, and any other partition from its beginning.
 
         Returns None if the node is not meant to keep a copy.
         A topic that no longer exists is empty. Raises ChecksumError.
         """
-        raise NotImplementedError("a queue cannot be read again")
-
-    def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
-        raise NotImplementedError(_NO_KEYS)
-
-    def get(self, key: str) -> bytes | None:
-        """See Connection."""
-        raise NotImplementedError(_NO_KEYS)
 
 
 class Topics:

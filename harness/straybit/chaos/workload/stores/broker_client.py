@@ -13,6 +13,7 @@ from straybit.chaos.workload.stores.broker import (
     QUEUE_KINDS,
     BrokerConnection,
     LogPage,
+    LogReader,
     Message,
     Position,
 )
@@ -49,8 +50,8 @@ class BrokerClient(Protocol):
         """Acknowledge what the last `receive` has returned."""
 
 
-def is_broker_client(client: object) -> bool:
-    """Return whether a client is meant to be one. A client of keys may have a helper `send`."""
+def handles_messages(client: object) -> bool:
+    """Return whether a client is meant for messages. One for keys may have a helper `send`."""
     return not hasattr(client, "write") and any(hasattr(client, name) for name in _METHODS)
 
 
@@ -84,16 +85,15 @@ class UsersBroker:
         """Remove the topic through the first node that can, and end all threads."""
         for node in self._clients:
             with suppress(Exception), self.store.connection(node) as connection:
-                assert isinstance(connection, BrokerConnection)
                 for topic in self.store.topics.names:
-                    connection.remove_topic(topic)
+                    BrokerConnection.of(connection).remove_topic(topic)
                 break
         self.store.close()
         for calls in self._consumers.values():
             calls.close()
 
 
-class _Adapter(BrokerConnection):
+class _Adapter(BrokerConnection, LogReader):
     def __init__(self, client: object, calls: ClientCalls, consumer: ClientCalls) -> None:
         self._client: Any = client
         self._calls = calls

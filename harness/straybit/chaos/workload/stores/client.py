@@ -10,11 +10,13 @@ from typing import Any, Protocol
 
 from straybit.chaos.errors import TargetError
 from straybit.chaos.workload.stores.calls import ClientCalls
-from straybit.chaos.workload.stores.connection import (
-    Connection,
+from straybit.chaos.workload.stores.connection import Kind, UnmetError
+from straybit.chaos.workload.stores.keys import (
+    BatchReader,
+    ConditionalWriter,
     CountedValues,
-    Kind,
-    UnmetError,
+    Deleter,
+    KeyConnection,
 )
 from straybit.chaos.workload.stores.load import Load
 
@@ -61,7 +63,7 @@ def load_of(clients: Iterable[object]) -> Load | None:
     return Load(min(rates)) if rates else None
 
 
-class ClientConnection(Connection):
+class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter):
     """Calls a client, and accepts text and None as its values."""
 
     def __init__(self, client: Client, timeout_s: float | None) -> None:
@@ -69,23 +71,23 @@ class ClientConnection(Connection):
         self._calls = ClientCalls(client, timeout_s)
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self._calls.run("write", partial(self._client.write, key, value))
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Connection."""
+        """See BatchReader."""
         return self._calls.run("read", lambda: _as_values(self._client.read(keys)))
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         return self.read([key]).get(key)
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         self._calls.run("delete", partial(self._client.delete, key))
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection."""
+        """See ConditionalWriter."""
         if not self._calls.run("write_if", partial(self._client.write_if, key, value, expected)):
             raise UnmetError("write_if did not return True")
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each
-from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.connection import Kind, LeaderQuery
 from straybit.chaos.workload.stores.store import Store
 
 ELECTION_TIMEOUT_S = 30.0
@@ -24,7 +24,7 @@ def ask_for_leaders(
     def why_no_leader(node: str) -> str | None:
         try:
             with store.connection(node) as connection:
-                connection.require_leader()
+                LeaderQuery.of(connection).require_leader()
         except Exception as error:
             return str(error)
         return None

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 
 from straybit.chaos.history.operations import digest_of
-from straybit.chaos.workload.stores.connection import Connection
+from straybit.chaos.workload.stores.keys import Deleter, KeyConnection
 from straybit.chaos.workload.stores.s3_errors import ReplyError, is_denial
 
 MAX_DELETIONS = 200
@@ -36,7 +36,7 @@ class Quota:
         """Return the objects of all trials so far that were not deleted."""
         return list(self._objects)
 
-    def upload(self, put: Callable[[], object], connection: Connection) -> None:
+    def upload(self, put: Callable[[], object], connection: KeyConnection) -> None:
         """Call `put`, and raise its errors. If it is denied, make room and try again."""
         if (denial := _denial_of(put)) is None:
             return
@@ -51,7 +51,7 @@ class Quota:
                 raise denial
             self.times_full += 1
 
-    def _thin_out(self, connection: Connection) -> None:
+    def _thin_out(self, connection: KeyConnection) -> None:
         """Delete every second object, so that some remain from each phase of a trial."""
         for key in list(self._objects)[1::2][:MAX_DELETIONS]:
             try:
@@ -64,7 +64,7 @@ class Quota:
                 continue  # deleting it would hide a loss
             self.deleted.add(key)
             try:
-                connection.delete(key)
+                Deleter.of(connection).delete(key)
             except OSError as error:
                 if is_denial(error):
                     self.deleted.discard(key)

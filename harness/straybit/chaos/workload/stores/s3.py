@@ -18,7 +18,14 @@ from xml.etree import ElementTree as ET
 
 from straybit.chaos.history.operations import digest_of
 from straybit.chaos.workload.s3_clients import S3, Reply, S3Address, ignore_unverified_warning
-from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.connection import Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.keys import (
+    ConditionalWriter,
+    Deleter,
+    KeyConnection,
+    Lister,
+    StagedWriter,
+)
 from straybit.chaos.workload.stores.s3_errors import NoConnectionError, ReplyError, raise_unless_ok
 from straybit.chaos.workload.stores.store import Store
 
@@ -71,7 +78,7 @@ def object_store(
     )
 
 
-class Boto3Connection(Connection):
+class Boto3Connection(KeyConnection, Deleter):
     """Plain requests by a shared, unmodified boto3, for flips that aim at its checksums."""
 
     def __init__(self, s3: S3, bucket: str) -> None:
@@ -79,16 +86,16 @@ class Boto3Connection(Connection):
         self._bucket = bucket
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         raise_unless_ok(self._s3.put(self._bucket, key, value))
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         reply = self._s3.get(self._bucket, key)
         return None if reply.status == 404 else raise_unless_ok(reply).body
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         raise_unless_ok(self._s3.delete(self._bucket, key))
 
 
@@ -115,7 +122,7 @@ class ETags:
         raise RefusedError("the server has sent no ETag")
 
 
-class S3Connection(Connection):
+class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWriter):
     """One connection to an endpoint. Its uploads carry an MD5."""
 
     def __init__(self, address: S3Address, bucket: str, *, timeout_s: float, etags: ETags) -> None:
@@ -131,12 +138,12 @@ class S3Connection(Connection):
         self._signer = address.keys and S3SigV4Auth(Credentials(*address.keys), "s3", region)
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         reply = _require_success(self._send("PUT", f"/{key}", value))
         self._etags.add(value, _etag_of(reply))
 
     def add(self, key: str, value: bytes) -> None:
-        """See Connection. The first write creates the bucket."""
+        """See KeyConnection. The first write creates the bucket."""
         try:
             self.put(key, value)
         except ReplyError as error:
@@ -146,7 +153,7 @@ class S3Connection(Connection):
             self.put(key, value)
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See Connection."""
+        """See ConditionalWriter."""
         condition = {"If-Match": self._etags.of(expected)} if expected else {"If-None-Match": "*"}
         reply = self._send("PUT", f"/{key}", value, condition)
         if reply.status_code == 412 or (expected and _error_code(reply) == "NoSuchKey"):
@@ -154,7 +161,7 @@ class S3Connection(Connection):
         self._etags.add(value, _etag_of(_require_success(reply)))
 
     def get(self, key: str) -> bytes | None:
-        """See Connection. A balancer's own 404 says nothing about the key."""
+        """See KeyConnection. A balancer's own 404 says nothing about the key."""
         reply = self._send("GET", f"/{key}")
         if reply.status_code == 404 and _error_code(reply):
             return None
@@ -162,11 +169,11 @@ class S3Connection(Connection):
         return reply.content
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         _require_success(self._send("DELETE", f"/{key}"))
 
     def list_sizes(self, prefix: str) -> dict[str, int]:
-        """See Connection."""
+        """See Lister."""
         listing = _document(self._send("GET", f"?list-type=2&prefix={prefix}"), "ListBucketResult")
         if listing.findtext("{*}IsTruncated") == "true":
             raise RefusedError("the listing has several pages")
@@ -178,7 +185,7 @@ class S3Connection(Connection):
     def staged(
         self, kind: Kind, key: str, value: bytes
     ) -> AbstractContextManager[Callable[[], None]]:
-        """See Connection."""
+        """See StagedWriter."""
         return self._with_source(key, value) if kind is Kind.COPY else self._with_parts(key, value)
 
     def close(self) -> None:

@@ -122,11 +122,6 @@ class Store:
         return replace(self, name=name, nodes=kinds)
 
     @property
-    def is_broker(self) -> bool:
-        """Whether it has messages instead of keys."""
-        return bool(self.nodes_with(Kind.SEND))
-
-    @property
     def has_rotation(self) -> bool:
         """Whether requests in a row must meet servers that take turns, so none may overlap."""
         return self.server_count > 1

@@ -51,7 +51,9 @@ class RestartCheck:
     def around_restart(self) -> Iterator[None]:
         """Raise EarlyLossError if the block loses data; InvalidTrial if that may be by design."""
         witnesses = []
-        for store in filter(WriteOnce.suits, self._stores):
+        for store in self._stores:
+            if not store.path.is_usable:
+                continue
             witness = WriteOnce(store, LIVE)
             with suppress(NotReadyError):  # the trial reports that
                 seed(witness.keys, SEED_TIMEOUT_S)

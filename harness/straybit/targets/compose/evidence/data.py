@@ -3,21 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
-from straybit.chaos.workload.discovery import (
-    find_object_store,
-    find_stores,
-    survey_broker,
-    survey_store,
-)
-from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.once.seeding import seed, why_unseen
-from straybit.chaos.workload.protocol import NotReadyError
+from straybit.chaos.workload.catalog import rehearsal_for
+from straybit.chaos.workload.discovery import find_object_store, find_stores
 from straybit.chaos.workload.stores.store import Store
 from straybit.targets.announce import announce
 from straybit.targets.compose.evidence.data_commands import command_clients
@@ -68,7 +59,7 @@ class ComposeData:
             if objection := driven.why_unsafe():
                 raise TargetError(f"{objection}.")
             store = driven.new_store()
-            survey_store(store, LIVE)
+            rehearsal_for(store, LIVE).survey()
             self.admit(store)
             self.stores.append(store)
         if clients := command_clients(self._host):
@@ -102,36 +93,15 @@ class ComposeData:
 
     def _can_keep_data(self, store: Store) -> bool:
         """Return whether the reset spares a store, or the traffic can do without the reset."""
-        services = self._host.services
-        if not services.hints.reset:
+        if not self._host.services.hints.reset:
             return True
-        if not self._is_erased(store):
+        if not rehearsal_for(store, LIVE).is_erased_by(self._start_over, SEED_TIMEOUT_S):
             return True
         is_repeatable = self._run_traffic() and self._is_as_learned()
-        services.reset()
-        self._run_traffic()
+        self._start_over()
         self._is_erased_by_reset |= is_repeatable
         return is_repeatable
 
-    def _is_erased(self, store: Store) -> bool:
-        """Write some data, and return whether it is gone after the reset and the traffic."""
-        if store.is_broker:
-            return self._is_topic_erased(store)
-        keys = UniqueKeys(store, store.path, LIVE)
-        with suppress(NotReadyError):  # each trial reports that
-            seed(keys, SEED_TIMEOUT_S)
+    def _start_over(self) -> None:
         self._host.services.reset()
         self._run_traffic()
-        holdings = keys.read_everywhere(TrialStage.BASELINE)
-        return bool(why_unseen(keys.so_far(), holdings))
-
-    def _is_topic_erased(self, store: Store) -> bool:
-        topic = survey_broker(store, LIVE)
-        keys = topic.keys_for_rot()
-        self._host.services.reset()
-        self._run_traffic()
-        try:
-            reading, _ = topic.probe(topic.layout.readers[0], keys)
-        except OSError:
-            return True
-        return bool(reading.missing or topic.ledger.awaited.intersection(keys))

@@ -9,7 +9,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from straybit.backends import BackendError
-from straybit.chaos.workload.stores.connection import Connection, CountedValues, Kind
+from straybit.chaos.workload.stores.connection import Kind, LeaderQuery
+from straybit.chaos.workload.stores.keys import BatchReader, CountedValues, Deleter, KeyConnection
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.chaos.workload.values import count_values, find_changed_values, value_of
 from straybit.targets.compose.containers.services import ComposeServices
@@ -42,7 +43,7 @@ _ADVICE = {
 
 
 @dataclass(frozen=True)
-class CommandConnection(Connection):
+class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
     """Runs the `commands` of one container, which are given by their keys. Thread-safe."""
 
     services: ComposeServices
@@ -53,30 +54,30 @@ class CommandConnection(Connection):
     starts_processes = True
 
     def add(self, key: str, value: bytes) -> None:
-        """See Connection. Only the value is stored, as an id that tells its key."""
+        """See KeyConnection. Only the value is stored, as an id that tells its key."""
         self._output_of("write", ID=value.decode())
 
     def read(self, keys: Collection[str]) -> CountedValues:
-        """See Connection. A changed id counts even if the node has the right one, too."""
+        """See BatchReader. A changed id counts even if the node has the right one, too."""
         output = self._output_of("read")
         counts = count_values(output)
         values = {key: value_of(key) for key in counts}
         return CountedValues(values | find_changed_values(output, keys), counts)
 
     def put(self, key: str, value: bytes) -> None:
-        """See Connection."""
+        """See KeyConnection."""
         self._output_of("put", KEY=key, VALUE=value.decode())
 
     def get(self, key: str) -> bytes | None:
-        """See Connection."""
+        """See KeyConnection."""
         return self._output_of("get", KEY=key).strip().encode(errors="replace") or None
 
     def delete(self, key: str) -> None:
-        """See Connection."""
+        """See Deleter."""
         self._output_of("delete", KEY=key)
 
     def require_leader(self) -> None:
-        """See Connection."""
+        """See LeaderQuery."""
         self._output_of("leader")
 
     def _output_of(self, name: str, **variables: str) -> str:

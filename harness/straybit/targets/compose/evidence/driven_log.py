@@ -13,8 +13,8 @@ from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.full_copy import OUTRUN, LoggedLine
 from straybit.chaos.workload.stores.replication import ReplicationLog
 from straybit.chaos.workload.stores.store import Store
+from straybit.stores.capabilities import LogDriver
 from straybit.stores.facts import FullCopyFacts
-from straybit.stores.log_driver import LogDriver
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.node_names import container_of
 
@@ -38,8 +38,7 @@ class DrivenLog(ReplicationLog):
     @contextmanager
     def _driver(self, node: str) -> Iterator[LogDriver]:
         with self._store.connection(node) as connection:
-            assert isinstance(connection, LogDriver), "a store with these facts has such a driver"
-            yield connection
+            yield LogDriver.of(connection)
 
     def require_possible(self, away: Collection[str]) -> None:
         """See ReplicationLog."""

@@ -23,10 +23,9 @@ from straybit.chaos.workload.stores.pool import ConnectionPool
 from straybit.chaos.workload.stores.room import Room
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.quoting import gate
-from straybit.stores.broker import BrokerDriver
+from straybit.stores.capabilities import CandidacyQuery, Flusher, LateSaver, LogDriver
 from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.driver import Driver, FollowerError
-from straybit.stores.log_driver import LogDriver
 from straybit.stores.node import StoreNode, StoreRun
 from straybit.stores.references import LoginSource, UnresolvedError, resolve
 from straybit.stores.settings import SECRETS, StoreSettings
@@ -191,14 +190,19 @@ class DrivenStore:
 
     def count_candidates(self) -> int:
         """Return how many nodes may become the leader."""
-        return len(self._nodes) - len(self._errors_of(lambda one: one.require_candidacy()))
+        if not issubclass(self._driver, CandidacyQuery):
+            return len(self._nodes)
+        barred = self._errors_of(lambda driver: CandidacyQuery.of(driver).require_candidacy())
+        return len(self._nodes) - len(barred)
 
     def save_points(self) -> dict[str, str]:
         """Return the mount point to which each node says that it will save when it stops."""
+        if not issubclass(self._driver, LateSaver):
+            return {}
         points = {}
         for container, node in zip(self.containers, self._nodes, strict=True):
             with suppress(OSError), self._probing(node) as driver:
-                folder = PurePosixPath(driver.save_folder())
+                folder = PurePosixPath(LateSaver.of(driver).save_folder())
                 mounts = mounts_of(self._services.details[container])
                 if around := [point for point in mounts if folder.is_relative_to(point)]:
                     points[container] = max(around, key=len)
@@ -208,7 +212,7 @@ class DrivenStore:
         """Return it as the workloads use it. Its nodes must work."""
         settings = self.settings
         kinds = self._driver.kinds
-        if Kind.SEND in kinds or self.has_leader():  # every topic has one
+        if self._driver.always_has_leader or self.has_leader():
             kinds |= {Kind.LEADER}
         advice = f"Check the `nodes` of stores.{self.name}, and that its user may write."
         store = Store(
@@ -257,7 +261,8 @@ class DrivenStore:
         """Let a node write its data to its files, if it answers."""
         node = node_of(container, list(self._services))
         with suppress(OSError), closing(self._connect(node, OPERATION_TIMEOUT_S)) as driver:
-            driver.flush()
+            if isinstance(driver, Flusher):
+                driver.flush()
 
     def remove_data(self) -> str:
         """Remove what this run has written. Return a sentence if some of it is left."""
@@ -270,7 +275,7 @@ class DrivenStore:
         for node in self._nodes:
             with closing(self._connect(node, OPERATION_TIMEOUT_S)) as driver:
                 try:
-                    if isinstance(driver, BrokerDriver):  # any node does that for all
+                    if driver.removes_through_any_node:
                         driver.remove_data()
                         return ""
                     driver.require_leader()

@@ -6,12 +6,7 @@ from collections.abc import Mapping
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.workload.recorder import describe_error
-from straybit.stores.driver import (
-    FollowerError,
-    LoginError,
-    UnsupportedServerError,
-    has_answered,
-)
+from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, has_answered
 from straybit.stores.settings import StoreSettings
 
 

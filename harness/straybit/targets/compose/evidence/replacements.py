@@ -14,6 +14,7 @@ from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
 from straybit.chaos.trial.trials import Trials
+from straybit.chaos.workload.capabilities import SpotChecker
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.targets.compose.system import START_POLL_S, ComposeSystem
 
@@ -55,7 +56,8 @@ class ReplacementCheck:
     def _find_problems(self, workloads: WorkloadSet | None) -> list[str]:
         health = self._system.health
         problems = health.absent() or health.failures()
-        return problems or [line for one in workloads or () for line in one.find_new_harm()]
+        checkers = SpotChecker.among(workloads or ())
+        return problems or [line for checker in checkers for line in checker.find_new_harm()]
 
     def _crashes(self, names: Collection[str], since: float) -> list[str]:
         exits = [exit for exit in self._host.exits() if exit.t >= since and not exit.host]

@@ -15,11 +15,7 @@ from straybit.targets.compose.disks.scope import replica_sets
 from straybit.targets.compose.disks.volumes import ForeignMount
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.scaffold import s3_tryout
-from straybit.targets.compose.scaffold.seen import (
-    SeenApplication,
-    SeenCluster,
-    TriedEndpoint,
-)
+from straybit.targets.compose.scaffold.seen import SeenApplication, SeenCluster, TriedEndpoint
 from straybit.targets.compose.session import Say
 from straybit_faults.disk.protocol import NodeMounts
 

@@ -9,7 +9,6 @@ from collections.abc import Collection, Mapping, Sequence
 from msgspec.structs import replace
 
 from straybit.backends.containers.containers import service_of
-from straybit.chaos.workload.stores.broker import QUEUE_KINDS
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.stores.catalog import driver_for
 from straybit.stores.facts import RECOVERY_BUDGET_S, DataFiles, FailoverMode
@@ -170,7 +169,8 @@ class SuiteDraft:
             fault = self._cut_from_peers(cluster) if has_peers else "Isolate(node)"
             outage = {"node": node, "fault": fault, "wait": f"trial.watch({PARTITION_S})"}
             self._add(templates.PARTITION_TEST, cluster, **outage)
-        if self._kinds_of(cluster) >= QUEUE_KINDS:
+        kinds = self._kinds_of(cluster)
+        if kinds and Kind.PUT not in kinds:  # it has nothing that could be overwritten
             return
         # Prefer the partition: clients still reach the node, and a balancer repeats no request.
         self._add_mixed(cluster, outage)

@@ -11,12 +11,8 @@ from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
-from straybit.chaos.workload.discovery import survey_broker
-from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.stores.store import Store
-from straybit.chaos.workload.values import value_of
+from straybit.chaos.workload.catalog import rehearsal_for
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError
 from straybit.stores.facts import KnownStore
 from straybit.stores.logins import existing_places, find_logins, search_configs
@@ -202,36 +198,12 @@ class DriverTryout:
     # -- data --------------------------------------------------------------------------------------
 
     def _write_and_read(self, driven: DrivenStore) -> str:
-        """Return what is wrong. Followers may refuse the writes."""
+        """Return what is wrong."""
         if objection := driven.why_unsafe():
             return objection
-        store = driven.new_store()
-        if store.is_broker:
-            return self._send_and_receive(store)
-        keys = UniqueKeys(store, store.path, LIVE)
-
-        def find_problems() -> Iterator[str]:
-            attempts = keys.write_through(store.path.writers, TrialStage.BASELINE)
-            if not keys.acknowledged:
-                yield f"no write is acknowledged: {attempts[0].error}"
-            for node, reading in keys.read_everywhere(TrialStage.BASELINE).items():
-                unseen = {*reading.missing, *reading.unread, *reading.changed}
-                if shown := [key for key in keys.acknowledged if key not in unseen]:
-                    self.shown[container_of(node)] = value_of(shown[0])
-                else:
-                    yield ": ".join(filter(None, [f"{node} shows no write", reading.error]))
-
-        problems = await_no_problems(find_problems, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
-        return "".join(problems[:1])
-
-    def _send_and_receive(self, store: Store) -> str:
-        try:
-            topic = survey_broker(store, LIVE)
-        except TargetError as error:
-            return str(error)
-        for node in topic.layout.readers:
-            self.shown[container_of(node)] = value_of(topic.acknowledged[-1])
-        return ""
+        shown = rehearsal_for(driven.new_store(), LIVE).show_values(START_TIMEOUT_S)
+        self.shown |= {container_of(node): value for node, value in shown.by_node.items()}
+        return shown.problem
 
 
 def _vagueness(tried: TriedStore) -> tuple[bool, ...]:

@@ -7,8 +7,8 @@ import pytest
 
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.workload.stores.store import Store
+from straybit.stores.capabilities import LogDriver
 from straybit.stores.catalog import driver_for, known_stores
-from straybit.stores.log_driver import LogDriver
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 
 FACTS = {store.kind: store.full_copy for store in known_stores() if store.full_copy}

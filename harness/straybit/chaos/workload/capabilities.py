@@ -1,0 +1,95 @@
+"""What a workload may offer to one kind of fault or probe.
+
+A caller selects them with `among`, and never asks which workload it has.
+`MemberFollower` and `LogOutrunner` are in `once/`, beside what they return.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import AbstractContextManager
+from typing import Self
+
+from straybit.chaos.workload.kind_probe import Duty
+from straybit.chaos.workload.protocol import Workload
+from straybit.chaos.workload.unique_values import UniqueValues
+
+
+class Capability(Workload):
+    """An optional part of a workload."""
+
+    @classmethod
+    def among(cls, workloads: Iterable[Workload]) -> list[Self]:
+        """Return the workloads that have it."""
+        return [workload for workload in workloads if isinstance(workload, cls)]
+
+
+class ValueWriter(Capability):
+    """Writes `values` at which faults of data can aim."""
+
+    values: UniqueValues
+
+    @abstractmethod
+    def write_now(self) -> None:
+        """Write once through each node and wait for that. The latest writes are easy to lose."""
+
+    def write_for_flip(self) -> None:
+        """Write the values that a flip is waiting for."""
+        self.write_now()
+
+
+class FlipFollower(Capability):
+    """For a flip of a write, whose changed copy the audit may not read."""
+
+    @abstractmethod
+    def follow_flip(self, receiver: str) -> None:
+        """Read the latest values through the node that has got the flip."""
+
+
+class Rusher(Capability):
+    """For a kill, which should meet writes in progress."""
+
+    @abstractmethod
+    def rushing(self) -> AbstractContextManager[None]:
+        """Return a context manager in which it works harder."""
+
+
+class SurvivorWatcher(Capability):
+    """For bit rot, in a store that must fail over if a node refuses a damaged file."""
+
+    @abstractmethod
+    def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
+        """Return a check that the other nodes work as they must."""
+
+
+class TrafficProbe(Capability):
+    """Its steady traffic notices a fault, and the recovery from it."""
+
+    @property
+    @abstractmethod
+    def is_probe(self) -> bool:
+        """Whether that shows something that the system's own probes do not."""
+
+    @abstractmethod
+    def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[str]:
+        """Describe the nodes that worked before `fault_at`, and have failed or lagged `since`."""
+
+    @abstractmethod
+    def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
+        """Return what each round of probes looks for in the steady traffic.
+
+        Unless the cluster `is_whole`, a node may lack its peers, so any one node is enough.
+        """
+
+
+class SpotChecker(Capability):
+    """Can check its data outside an audit."""
+
+    @abstractmethod
+    def find_lag(self, fault_at: float, *, since: float) -> Iterable[str]:
+        """Read during the traffic. Describe each node that lacks a write from before `since`."""
+
+    @abstractmethod
+    def find_new_harm(self) -> Iterable[str]:
+        """Read outside a trial, and describe the harm that no audit has found."""

@@ -1,0 +1,37 @@
+"""What a target and `init` ask about a store before any trial. `catalog.py` chooses the class."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.stores.store import Store
+
+
+class ShownValues(NamedTuple):
+    """A new value in each node's copy, as far as one was shown, and what went wrong."""
+
+    by_node: Mapping[str, bytes]
+    problem: str = ""
+
+
+class Rehearsal(ABC):
+    """Writes a little of a workload's data without any fault. No checker judges it."""
+
+    def __init__(self, store: Store, clock: WorkloadClock) -> None:
+        self._store = store
+        self._clock = clock
+
+    @abstractmethod
+    def survey(self) -> None:
+        """Find out which nodes get which writes. Raises TargetError if the store does not work."""
+
+    @abstractmethod
+    def show_values(self, timeout_s: float) -> ShownValues:
+        """Write until each node shows some of that. Followers may refuse the writes."""
+
+    @abstractmethod
+    def is_erased_by(self, action: Callable[[], None], timeout_s: float) -> bool:
+        """Write some data, and return whether it is gone after an action. Raises TargetError."""

@@ -1,0 +1,64 @@
+"""What a driver may add for one fault or one drafted test. Methods raise OSError."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Collection
+
+from straybit.chaos.workload.stores.connection import Connection
+
+
+class Flusher(Connection):
+    """For bit rot, in a store whose data may not be in its final files even after a stop."""
+
+    @abstractmethod
+    def flush(self) -> None:
+        """Move the data into the node's files."""
+
+
+class LateSaver(Connection):
+    """For the tests of disks, in a store whose new writes may be only in memory."""
+
+    @abstractmethod
+    def save_folder(self) -> str:
+        """Return the folder to which the node will write them, or an empty string."""
+
+
+class CandidacyQuery(Connection):
+    """For the test of a failover, in a store that can bar a node from leading."""
+
+    @abstractmethod
+    def require_candidacy(self) -> None:
+        """Raise OSError if the node is set up never to lead."""
+
+
+class LogDriver(Connection):
+    """For `outrun_log`: the log of one node, from which its peers catch up.
+
+    See `ReplicationLog`. The table `full_copy` of the store's facts has the rest.
+    """
+
+    @abstractmethod
+    def log_end(self) -> int:
+        """Return a leader's latest position."""
+
+    def has_dropped(self, position: int) -> bool:
+        """Return whether it says that it can no longer send the log up to a position."""
+        return False
+
+    def log_size(self) -> int | None:
+        """Return how much of its log it is set up to keep, if it tells."""
+        return None
+
+    @abstractmethod
+    def write_filler(self) -> int:
+        """Make the log longer, and store as little as possible. Return the bytes of the value."""
+
+    def remove_filler(self) -> None:
+        """Remove what that has stored."""
+
+    def drop_replicas(self, hosts: Collection[str]) -> None:
+        """Close the links over which it sends its log to these hosts."""
+
+    def trim_log(self) -> None:
+        """Drop now what a timer would drop later. Raises EndlessLogError."""
