@@ -51,9 +51,22 @@ def driver_for(kind: str) -> type[Driver[Any, Any]]:
         _require_library(library, minimum)
     try:
         driver: type[Driver[Any, Any]] = import_module(f"{package}.driver").DRIVER
-    except (ImportError, AttributeError) as error:
-        raise TargetError(f"the driver of {facts.name} cannot be loaded: {error}") from error
+    except Exception as error:  # a later version of a library can raise anything
+        problem = f"the driver of {facts.name} cannot be loaded: {error}"
+        raise TargetError(with_library_advice(kind, problem)) from error
     return driver
+
+
+def with_library_advice(kind: str, problem: str) -> str:
+    """Add the versions that the driver is known to work with, if later ones are installed."""
+    for library, minimum in facts_for(kind).libraries.items():
+        installed = version(library)
+        if _numbers_in(installed) > _numbers_in(minimum):
+            problem = (
+                f"{problem.removesuffix('.')}. This environment has {library} {installed}. "
+                f"If that is the cause, install {library}=={minimum}, which works with the driver."
+            )
+    return problem
 
 
 @cache

@@ -96,3 +96,18 @@ def test_an_old_library_is_named(monkeypatch):
     monkeypatch.setattr(catalog, "version", lambda _: "3.0.9")
     with pytest.raises(TargetError, match=r"needs kafka-python 3.0.13, and .* has 3.0.9"):
         catalog.driver_for("kafka")
+
+
+@pytest.mark.parametrize("driver", ["from msgspec import gone", "raise TypeError('changed')"])
+def test_a_later_library_that_does_not_fit_is_named(install, driver):
+    """The error gives a version that works, and other stores still load."""
+    install(FACTS + "libraries.msgspec = '0.1'", driver)
+    with pytest.raises(TargetError, match=r"has msgspec \d.* install msgspec==0.1,"):
+        catalog.driver_for("notes")
+    assert catalog.driver_for("consul")
+
+
+def test_the_tested_library_is_not_blamed(monkeypatch):
+    """Installing it again would not help."""
+    monkeypatch.setattr(catalog, "version", catalog.facts_for("kafka").libraries.get)
+    assert catalog.with_library_advice("kafka", "timed out") == "timed out"

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
+import time
+from collections.abc import Mapping
 from contextlib import ExitStack, suppress
-from types import SimpleNamespace
-from typing import Any
+from typing import NoReturn, Self
 
 from kafka import KafkaConsumer, errors
-from kafka.net.compat import KafkaNetClient
-from kafka.net.manager import KafkaConnectionManager
-from kafka.net.selector import NetworkSelector
 
 from straybit.chaos.workload.stores.broker import POLL_S, ChecksumError, Message, Position
+from straybit.stores.catalog import with_library_advice
 from straybit.stores.kafka.channel import CLIENT_ID
 from straybit.stores.kafka.directory import IDENTITIES, KafkaNode, find_peer
+from straybit.stores.kafka.routes import NO_ADDRESS, Locator, Routes
 
 SESSION_TIMEOUT_MS = 6000
 """The shortest that a broker allows by default."""
@@ -23,6 +23,8 @@ REFRESH_INTERVAL_MS = 1000
 """How soon it looks for a new leader, or for a broker that was down."""
 LEAVE_TIMEOUT_MS = 1000
 MAX_POLL_RECORDS = 5000
+PROBE_TIMEOUT_MS = 5000
+"""Only a library that ignores the routes takes this long."""
 
 
 class GroupMember:
@@ -31,23 +33,40 @@ class GroupMember:
     It survives the loss of any of them. All its errors are OSErrors.
     """
 
-    def __init__(self, node: KafkaNode, topic: str, *, timeout_ms: int) -> None:
+    def __init__(
+        self, locate: Locator, topic: str, *, login: Mapping[str, object], timeout_ms: int
+    ) -> None:
         self.topic = topic
-        self._node = node
+        self._locate = locate
         self._timeout_ms = timeout_ms
         self._owes_commit = False
         self._cleanup = ExitStack()
         try:
-            self._consumer = KafkaConsumer(topic, **self._options(), **_login_options(node))
+            self._consumer = KafkaConsumer(topic, **self._options(), **login)
+            self._cleanup.callback(
+                self._consumer.close, autocommit=False, timeout_ms=LEAVE_TIMEOUT_MS
+            )
+            self._has_metadata = self._routes.request_update()
         except Exception as error:  # the library would leave its thread running
             self.close()
-            raise OSError(str(error)) from None
-        self._cleanup.callback(self._consumer.close, autocommit=False, timeout_ms=LEAVE_TIMEOUT_MS)
+            raise _as_os_error(error) from error
+        self._metadata_deadline = time.monotonic() + timeout_ms / 1000
+
+    @classmethod
+    def through(cls, node: KafkaNode, topic: str, *, timeout_ms: int) -> Self:
+        """Return a member that starts at this node, and uses its login."""
+
+        def locate(broker_id: int | None) -> tuple[str, int]:
+            target = node if broker_id is None else find_peer(node, broker_id)
+            return target.address()
+
+        return cls(locate, topic, login=_login_options(node), timeout_ms=timeout_ms)
 
     def _options(self) -> dict[str, object]:
+        host, port = NO_ADDRESS
         return {
             "kafka_client": self._new_client,
-            "bootstrap_servers": self._node.name,
+            "bootstrap_servers": f"{host}:{port}",
             "client_id": CLIENT_ID,
             "group_id": self.topic,
             "enable_auto_commit": False,
@@ -69,20 +88,21 @@ class GroupMember:
     def _new_client(self, **config: object) -> object:
         config["socket_connection_setup_timeout_ms"] = self._timeout_ms
         config["socket_connection_setup_timeout_max_ms"] = self._timeout_ms
-        selector = NetworkSelector(**config)
-        client = KafkaNetClient(selector, _RoutedConnections(self._node, selector, **config))
+        client = KafkaConsumer.DEFAULT_CONFIG["kafka_client"](**config)
         self._cleanup.callback(client.close)
+        self._routes = Routes(client.cluster, self._locate)
         return client
 
     def poll(self) -> list[Message]:
         """Return the next messages. Raises ChecksumError."""
+        if not self._await_metadata():
+            return []
         try:
             batches = self._consumer.poll(timeout_ms=POLL_S * 1000)
         except errors.CorruptRecordError as error:
             raise ChecksumError(*error.args) from None
         except Exception as error:  # a damaged reply can make a library raise anything
-            raise OSError(str(error)) from None
-        self._keep_joining()
+            raise _as_os_error(error) from None
         if batches:
             self._owes_commit = False  # a commit would now cover these as well
         elif self._owes_commit:
@@ -94,11 +114,13 @@ class GroupMember:
             for record in records
         ]
 
-    def _keep_joining(self) -> None:
-        """If new metadata has begun a rebalance that outlasts the poll, the library can drop it."""
-        coordinator = self._consumer._coordinator
-        if coordinator.rejoining:
-            coordinator.request_rejoin()
+    def _await_metadata(self) -> bool:
+        """If the member joined first, the metadata would begin a rebalance. See Routes."""
+        if self._has_metadata.wait(POLL_S):
+            return True
+        if time.monotonic() > self._metadata_deadline:
+            raise _as_os_error("the consumer got no metadata from the brokers")
+        return False
 
     def commit(self) -> None:
         """Commit all that `poll` has returned. If that fails, an empty poll tries again."""
@@ -106,7 +128,7 @@ class GroupMember:
         try:
             self._consumer.commit(timeout_ms=self._timeout_ms)
         except Exception as error:  # as above
-            raise OSError(str(error)) from None
+            raise _as_os_error(error) from None
         self._owes_commit = False
 
     def close(self) -> None:
@@ -115,27 +137,29 @@ class GroupMember:
             self._cleanup.close()
 
 
-class _RoutedConnections(KafkaConnectionManager):  # type: ignore[misc]  # it has no types
-    """Looks up the address of a broker's node anew for each connection."""
+def require_fitting_library() -> None:
+    """Raise ImportError unless a consumer takes our options, and asks us where to connect.
 
-    def __init__(self, home: KafkaNode, selector: object, /, **config: object) -> None:
-        # Without this hook, the library would connect to whatever the brokers advertise.
-        if not hasattr(KafkaConnectionManager, "_build_transport"):
-            raise OSError("straybit does not support this version of kafka-python")
-        super().__init__(selector, **config)
-        self._home = home
+    This opens no connection.
+    """
+    was_asked = False
 
-    async def _build_transport(self, node: Any, timeout_at: float | None = None) -> object:  # noqa: ANN401 - it has no types
-        try:
-            host, port = self._node_for(node.node_id).address()
-        except OSError as error:
-            raise errors.KafkaConnectionError(str(error)) from None
-        return await super()._build_transport(SimpleNamespace(host=host, port=port), timeout_at)
+    def locate(_broker_id: int | None) -> NoReturn:
+        nonlocal was_asked
+        was_asked = True
+        raise LookupError  # unlike an OSError, this ends the bootstrap at once
 
-    def _node_for(self, name: int | str) -> KafkaNode:
-        if self.cluster.is_bootstrap(name):
-            return self._home
-        return find_peer(self._home, int(str(name).removeprefix("coordinator-")))
+    problem = "the consumer cannot be directed to the nodes"
+    try:
+        GroupMember(locate, "probe", login={}, timeout_ms=PROBE_TIMEOUT_MS).close()
+    except OSError as error:
+        problem += f" ({error.__cause__})"
+    if not was_asked:
+        raise ImportError(problem)
+
+
+def _as_os_error(problem: Exception | str) -> OSError:
+    return OSError(with_library_advice("kafka", str(problem)))
 
 
 def _login_options(node: KafkaNode) -> dict[str, object]:

@@ -28,7 +28,7 @@ from straybit.stores.broker import BrokerDriver
 from straybit.stores.driver import FollowerError, LoginError, ServerError, T, before_sending
 from straybit.stores.kafka import requests
 from straybit.stores.kafka.channel import MECHANISMS, Channel, supported_among
-from straybit.stores.kafka.consumer import GroupMember
+from straybit.stores.kafka.consumer import GroupMember, require_fitting_library
 from straybit.stores.kafka.directory import (
     IDENTITIES,
     NOT_REGISTERED,
@@ -236,7 +236,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
             self._leave_group()
             self.require_login()
             self._identify_peers()
-            self._member = GroupMember(self.node, topic, timeout_ms=self._timeout_ms)
+            self._member = GroupMember.through(self.node, topic, timeout_ms=self._timeout_ms)
         try:
             return self._member.poll()
         except OSError:
@@ -269,5 +269,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
                 return LogPage([], is_last=True)
         return parse_page(data, start=offset, end=end)
 
+
+require_fitting_library()
 
 DRIVER = KafkaDriver
