@@ -20,7 +20,7 @@ from straybit.chaos.workload.values import make_key
 from straybit.report.console.accounts import account_for_trial
 from straybit.report.console.table import draw_table, row_of
 from straybit.report.suite.story import ReportedTest
-from straybit.targets.compose.known.remedies import explain_history
+from straybit.targets.compose.evidence.remedies import explain_history
 
 NODES = ("redis-1", "redis-2", "redis-3")
 TEST = "test_a_power_failure_loses_nothing"

@@ -10,7 +10,7 @@ from straybit.report.console.failure import explain_error
 from straybit.report.console.table import row_of
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.story import ReportedTest
-from straybit.targets.compose.known.remedies import explain_history
+from straybit.targets.compose.evidence.remedies import explain_history
 
 from . import test_two_stores
 from .test_two_stores import GROUPS, describe

@@ -10,10 +10,10 @@ from straybit.backends.containers.details import Config, ContainerDetails
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.stores.catalog import known_kinds, known_stores
 from straybit.stores.roles import RoleMatch, match_roles, store_in
+from straybit.targets.compose.containers.programs import guess_store
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.stores import parse_store
-from straybit.targets.compose.known.programs import guess_store
-from straybit.targets.compose.known.remedies import explain_risks
+from straybit.targets.compose.evidence.remedies import explain_risks
 
 
 @pytest.mark.parametrize(

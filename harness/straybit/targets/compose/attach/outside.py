@@ -10,9 +10,9 @@ from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.stores.roles import store_in
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
 from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.containers.programs import command_lines
 from straybit.targets.compose.description.hints import refuse_hosts
 from straybit.targets.compose.description.links import ComposeLink, outside_hosts
-from straybit.targets.compose.known.programs import command_lines
 
 
 class OutsideServers:

@@ -1,7 +1,7 @@
 """`straybit init --file`: watch an application, and draft a chaos suite for it.
 
 `watch` attaches, and gathers the facts of `seen`: `recognition` finds the programs that
-`known.facts` describes, and `driver_tryout`, `tryout` and `s3_tryout` try their logins,
+`straybit.stores` describes, and `driver_tryout`, `tryout` and `s3_tryout` try their logins,
 commands and keys. `disk_survey` finds their data.
 From these facts, `description` and `draft` write the two files, without any I/O.
 The text of each test is in `templates`.

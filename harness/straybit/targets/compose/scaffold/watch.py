@@ -13,10 +13,10 @@ from straybit.chaos.errors import TargetError
 from straybit.stores.roles import RoleMatch, store_in
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
+from straybit.targets.compose.containers.programs import await_first_start
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.hints import Hints, S3Hint
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.known.programs import await_first_start
 from straybit.targets.compose.network.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold import s3_tryout
