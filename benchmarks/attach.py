@@ -10,8 +10,8 @@ from straybit.backends.containers.engine import find_engine
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.selection import Selection
-from straybit.targets.compose.network.image import proxy_image
 
 
 def main() -> None:

@@ -11,9 +11,9 @@ import time
 from contextlib import ExitStack, closing
 
 from straybit.backends.containers.engine import ask_docker, find_engine
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.disks.agent import AgentContainer
 from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
-from straybit.targets.compose.network.image import proxy_image
 from straybit_faults.disk import protocol
 
 SIZES_MB = (100, 1000)

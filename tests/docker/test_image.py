@@ -17,7 +17,7 @@ from straybit.backends.containers import wheels
 from straybit.backends.containers.building import build_image, pack_context
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.backends.containers.images import VERSION_LABEL
-from straybit.targets.compose.network import image as proxy
+from straybit.targets.compose.containers import image as proxy
 from straybit.targets.reference.on_containers import DockerBackend
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology

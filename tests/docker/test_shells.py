@@ -10,13 +10,13 @@ import pytest
 from straybit.backends.containers import command_run, shell
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.engine import EngineError
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.shells import (
     MAX_CLOSING_SHELLS,
     MAX_OCCUPIED_SHELLS,
     ContainerShells,
     UserCommand,
 )
-from straybit.targets.compose.network.image import proxy_image
 
 pytestmark = pytest.mark.docker
 

@@ -8,7 +8,7 @@ import click
 
 from straybit.cli._settings import read_size, size_options
 from straybit.disk import replace_file
-from straybit.targets.compose.network.image import build_context
+from straybit.targets.compose.containers.image import build_context
 from straybit.targets.reference.compose_file import compose_yaml, links_yaml
 from straybit_nodes.topology import Topology
 

@@ -7,8 +7,8 @@ from contextlib import closing
 import click
 
 from straybit.backends.containers.engine import EngineError, find_engine
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.disks.snapshot import VolumeSnapshot
-from straybit.targets.compose.network.image import proxy_image
 
 
 @click.command("snapshot")

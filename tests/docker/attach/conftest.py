@@ -13,9 +13,9 @@ import pytest
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import find_engine
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.network.image import proxy_image
 from straybit.targets.compose.session import behind_proxies
 
 WEB = Path(__file__).with_name("web.py")

@@ -13,8 +13,8 @@ from straybit.backends.containers.engine import find_engine
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.probe import find_limits
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.description.links import ComposeLink
-from straybit.targets.compose.network.image import proxy_image
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 

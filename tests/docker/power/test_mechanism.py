@@ -8,8 +8,8 @@ import pytest
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.covers import CONFINEMENT, PRIVILEGES
 from straybit.backends.containers.engine import ask_docker, find_engine
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.disks.private_disks import check_private_disks
-from straybit.targets.compose.network.image import proxy_image
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 

@@ -23,8 +23,8 @@ from straybit.search.campaign.typical import describe_typical, describe_uncertai
 from straybit.target import System
 from straybit.targets.announce import announce
 from straybit.targets.command_trials import open_trial
+from straybit.targets.compose.network.node_names import ALL_LINKS
 from straybit.targets.compose.network.traffic import TEST, link_nodes
-from straybit.targets.compose.node_names import ALL_LINKS
 from straybit.targets.compose.system import ComposeSystem
 from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.flip import Link

@@ -25,8 +25,8 @@ from straybit.search.protection.model import (
 )
 from straybit.search.protection.objections import Arrival, match_objections
 from straybit.search.protection.rot_judge import judge_rot
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import sender_and_receiver
-from straybit.targets.compose.node_names import container_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values.flips import DAMAGED
 

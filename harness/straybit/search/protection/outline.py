@@ -12,7 +12,7 @@ from straybit.quoting import gate
 from straybit.search.protection.model import ClusterOutline
 from straybit.search.protection.roles import Roles
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
 
 MAX_WORDS = 100

@@ -13,7 +13,7 @@ from straybit.chaos.history.rot import ReadResult
 from straybit.quoting.complaints import mentions_damage
 from straybit.search.protection.model import Attempt, Ending, Objection, Shot
 from straybit.search.protection.places import file_pattern
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 
 
 def judge_rot(

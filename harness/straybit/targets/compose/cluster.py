@@ -29,8 +29,8 @@ from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.evidence.replacements import ReplacementCheck
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.maintenance.containers import ContainerMaintenance
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes, without_port
-from straybit.targets.compose.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
 from straybit_faults.client import Stream
 from straybit_faults.flip import FlipIdError

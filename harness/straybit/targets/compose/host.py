@@ -22,14 +22,14 @@ from straybit.quoting.complaints import names_a_check
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
+from straybit.targets.compose.attach.trial_links import ComposeLinks
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
 from straybit.targets.compose.evidence.driven_store import DrivenStore
-from straybit.targets.compose.network.tracing import LinkTracer
+from straybit.targets.compose.evidence.tracing import LinkTracer
+from straybit.targets.compose.network.node_names import NodeNames, container_of, node_of
 from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, without_port
-from straybit.targets.compose.network.trial_links import ComposeLinks
-from straybit.targets.compose.node_names import NodeNames, container_of, node_of
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives

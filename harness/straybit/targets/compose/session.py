@@ -22,7 +22,9 @@ from straybit.targets.compose.attach.tls import TlsEnding, TlsMode
 from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.programs import await_first_start
+from straybit.targets.compose.containers.proxies import ApplicationProxies
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import KEY, Hints, hints_in, ignored_hints
 from straybit.targets.compose.description.mounts import explain_missing_mounts
@@ -33,8 +35,6 @@ from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError, StartError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.launch import launch
-from straybit.targets.compose.network.image import proxy_image
-from straybit.targets.compose.network.proxies import ApplicationProxies
 
 Say = Callable[[str], None]
 T = TypeVar("T")

@@ -9,7 +9,7 @@ from straybit.search.campaign.space import census, describe_message, flipped_bit
 from straybit.search.campaign.spec import MessageSelector, Setup, trial_id_prefix
 from straybit.search.campaign.typical import describe_typical, describe_uncertainty
 from straybit.targets.command_trials import parse_event
-from straybit.targets.compose.node_names import NodeNames
+from straybit.targets.compose.network.node_names import NodeNames
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.wire import Direction, Field, Message
 

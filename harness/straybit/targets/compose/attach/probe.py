@@ -18,8 +18,8 @@ from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.sidecars import Sidecars
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.selection import Selection
-from straybit.targets.compose.network.image import proxy_image
 from straybit.targets.compose.network.traffic import TEST
 from straybit_faults.client import ProxyError
 

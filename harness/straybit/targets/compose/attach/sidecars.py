@@ -26,7 +26,7 @@ from straybit.targets.compose.attach.hub import HubConnection, Notice
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.errors import CannotAttachError
-from straybit.targets.compose.node_names import node_of
+from straybit.targets.compose.network.node_names import node_of
 from straybit_faults.attach.frames import Attached, IncomingRoute, Lost
 from straybit_faults.client import ProxyError
 

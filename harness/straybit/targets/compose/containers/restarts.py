@@ -8,7 +8,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import READY_S
-from straybit.targets.compose.network.proxies import ApplicationProxies
+from straybit.targets.compose.containers.proxies import ApplicationProxies
 
 
 class Restarts:

@@ -23,13 +23,13 @@ from straybit.stores.roles import store_in
 from straybit.target import Exit
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.programs import command_lines
+from straybit.targets.compose.containers.proxies import ApplicationProxies
 from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.routes import NodeRoutes
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.network.image import proxy_image
-from straybit.targets.compose.network.proxies import ApplicationProxies
 from straybit_faults.flip import FlipIdError
 
 MAX_LINES_AFTER_EXIT = 200

@@ -22,8 +22,8 @@ from straybit.backends.containers.reaper import TAG_VARIABLE, CommandReaper
 from straybit.backends.containers.shell import ContainerShell, NoShellError
 from straybit.quoting import gate
 from straybit.targets.announce import LOG
+from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.limits import LimitWatch
-from straybit.targets.compose.network.image import proxy_image
 
 INSPECT_INTERVAL_S = 0.5
 """How often a slow command asks the engine whether another program has paused its container."""

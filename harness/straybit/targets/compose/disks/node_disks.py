@@ -21,7 +21,7 @@ from straybit.targets.compose.disks.layer import find_in_layer
 from straybit.targets.compose.disks.restart_check import RestartCheck
 from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.disks.volumes import volumes_in
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.disk.private import protocol

@@ -15,7 +15,7 @@ from straybit.chaos.workload.values import count_values, find_changed_values, va
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 
 MIN_TIMEOUT_S = 3.0
 """Each command that times out takes a new shell, which is slow."""

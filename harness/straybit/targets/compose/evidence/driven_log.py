@@ -16,7 +16,7 @@ from straybit.chaos.workload.stores.store import Store
 from straybit.stores.facts import FullCopyFacts
 from straybit.stores.log_driver import LogDriver
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 
 
 class DrivenLog(ReplicationLog):

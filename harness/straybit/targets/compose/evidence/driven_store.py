@@ -37,7 +37,7 @@ from straybit.targets.compose.disks.volumes import mounts_of
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 from straybit.targets.compose.evidence.login_errors import explain_login
-from straybit.targets.compose.node_names import container_of, node_of
+from straybit.targets.compose.network.node_names import container_of, node_of
 
 PROBE_TIMEOUT_S = 3.0
 """The time limit of a question about a node."""

@@ -23,8 +23,8 @@ from straybit.targets.compose.disks.volumes import list_volumes, volumes_in
 from straybit.targets.compose.maintenance import descriptions
 from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.maintenance.substitutes import create_substitute
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST
-from straybit.targets.compose.node_names import container_of
 from straybit.targets.compose.system import START_POLL_S, ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.names import suggest_alternatives

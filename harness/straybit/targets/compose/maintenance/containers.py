@@ -11,7 +11,7 @@ from straybit.targets.compose.containers.succession import signal_number
 from straybit.targets.compose.maintenance.arrival import NewNode
 from straybit.targets.compose.maintenance.departure import Departure
 from straybit.targets.compose.maintenance.upgrade import Upgrade
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
 
 

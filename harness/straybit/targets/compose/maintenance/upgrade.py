@@ -13,7 +13,7 @@ from straybit.targets.compose.disks.node_disks import explaining
 from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.maintenance.substitutes import create_substitute, inspect_image
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
 
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from straybit.engine.capture.logins import UNKNOWN
+from straybit.targets.compose.network.node_names import NodeNames
 from straybit.targets.compose.network.traffic import link_name, link_nodes, names_tcp_port
-from straybit.targets.compose.node_names import NodeNames
 from straybit_faults.attach.diversion import Treatment
 from straybit_faults.attach.frames import SeenDatagrams
 from straybit_faults.attach.link_set import PORT_SEPARATOR

@@ -13,10 +13,10 @@ from straybit.chaos.workload.stores.broker import QUEUE_KINDS
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.stores.catalog import driver_for
 from straybit.stores.facts import RECOVERY_BUDGET_S, DataFiles, FailoverMode
+from straybit.targets.compose.network.node_names import NodeNames
 from straybit.targets.compose.network.seen_flips import as_source, frequent_flips
 from straybit.targets.compose.network.survey import LinkSurvey
 from straybit.targets.compose.network.traffic import TEST, link_name
-from straybit.targets.compose.node_names import NodeNames
 from straybit.targets.compose.scaffold import templates
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.seen import ROUTINE_S, SeenApplication, SeenCluster

@@ -27,7 +27,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.evidence.driven_store import DrivenStore
-from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.scaffold.configs import find_configs
 from straybit.targets.compose.scaffold.listeners import ports_to_try
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S

@@ -16,8 +16,8 @@ from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.programs import await_first_start
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.hints import Hints, S3Hint
+from straybit.targets.compose.evidence.s3_endpoints import remove_bucket
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.network.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold import s3_tryout
 from straybit.targets.compose.scaffold.disk_survey import DiskSurvey

@@ -6,9 +6,9 @@ from straybit import BitFlip, Toxic
 from straybit.engine.capture.messages import TrafficReader
 from straybit.targets.compose.description.files import default_override
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
+from straybit.targets.compose.network.node_names import NodeNames
 from straybit.targets.compose.network.seen_flips import as_source, suggest_flip
 from straybit.targets.compose.network.survey import LinkSurvey
-from straybit.targets.compose.node_names import NodeNames
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 

@@ -3,7 +3,7 @@
 import pytest
 
 from straybit.engine.capture.messages import CapturedMessage
-from straybit.targets.compose.network.tracing import trace
+from straybit.targets.compose.evidence.tracing import trace
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction, Field
 

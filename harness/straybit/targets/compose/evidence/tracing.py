@@ -11,9 +11,9 @@ from straybit.engine.capture.listener import Listener
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.engine.capture.wrong_values import wrong_value_of
 from straybit.quoting import gate
+from straybit.targets.compose.attach.trial_links import ComposeLinks
+from straybit.targets.compose.network.node_names import ALL_LINKS
 from straybit.targets.compose.network.traffic import TEST, link_nodes, sender_and_receiver
-from straybit.targets.compose.network.trial_links import ComposeLinks
-from straybit.targets.compose.node_names import ALL_LINKS
 from straybit_faults.receipt import Receipt
 
 MAX_MESSAGES = 20_000

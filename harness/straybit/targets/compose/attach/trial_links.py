@@ -10,11 +10,11 @@ from straybit.engine.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.diverting import DivertingServer
-from straybit.targets.compose.network.proxies import ApplicationProxies
+from straybit.targets.compose.containers.proxies import ApplicationProxies
+from straybit.targets.compose.network.node_names import ALL_LINKS, NodeNames
 from straybit.targets.compose.network.seen_flips import suggest_flip
 from straybit.targets.compose.network.survey import LinkSurvey
 from straybit.targets.compose.network.traffic import TEST, link_nodes
-from straybit.targets.compose.node_names import ALL_LINKS, NodeNames
 from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.client import STREAMS, ProxyServer
 from straybit_faults.flip import Flip, FlipIdError

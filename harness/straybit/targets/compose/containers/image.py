@@ -17,7 +17,7 @@ from straybit.backends.containers.building import (
 )
 from straybit.backends.containers.engine import Engine, ask_docker
 from straybit.backends.containers.wheels import DOWNLOAD_S, download_wheels, find_pip
-from straybit.targets.compose.network.wire_packages import wire_checks, wire_files
+from straybit.targets.compose.containers.wire_packages import wire_checks, wire_files
 
 BASE_IMAGE = "python:3.12-slim"
 PROXY_DEPENDENCIES = (
