@@ -27,7 +27,7 @@ from straybit.chaos.workload.values import make_key, text_of
 from straybit.stores.driver import Driver
 from straybit.stores.node import StoreNode
 from straybit.targets.cluster import cluster_of
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit.targets.start import start_target
 
 PLAIN_WRITES = 8_000

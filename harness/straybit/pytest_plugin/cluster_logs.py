@@ -13,7 +13,7 @@ from straybit.target import Backend
 from straybit.targets.reference.cluster import ReferenceCluster
 
 if TYPE_CHECKING:
-    from straybit.targets.compose.host import ComposeHost
+    from straybit.targets.compose.system.host import ComposeHost
 
 
 class LogReader:
@@ -41,7 +41,7 @@ def _compose_host(backend: Backend | None) -> ComposeHost | None:
     """Return the backend if it runs a compose file."""
     if isinstance(backend, ReferenceCluster):
         return None
-    from straybit.targets.compose.host import ComposeHost  # noqa: PLC0415 - slow, and the reference cluster does not need it
+    from straybit.targets.compose.system.host import ComposeHost  # noqa: PLC0415 - slow, and the reference cluster does not need it
 
     return backend if isinstance(backend, ComposeHost) else None
 

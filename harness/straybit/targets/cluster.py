@@ -19,7 +19,7 @@ from straybit.target import System
 from straybit.targets.announce import announce
 from straybit.targets.cluster_as_system import ClusterAsSystem
 from straybit.targets.compose.cluster import compose_site
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 
 
 @dataclass(frozen=True, kw_only=True)

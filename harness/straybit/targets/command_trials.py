@@ -12,7 +12,7 @@ from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.target import System
 from straybit.targets.cluster import cluster_of
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.flip import Flip
 
 

@@ -24,7 +24,7 @@ from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.announce import announce
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives

@@ -15,8 +15,8 @@ from straybit.backends.containers.engine import find_engine
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.session import behind_proxies
+from straybit.targets.compose.system.host import ComposeHost
 
 WEB = Path(__file__).with_name("web.py")
 PEER = Path(__file__).with_name("peer.py")

@@ -25,7 +25,7 @@ from straybit.report.facts import OWN_DEFENCES
 from straybit.report.suite.story import ReportedTest, list_accounts, list_spans
 from straybit.stores.catalog import driver_for
 from straybit.targets.compose.evidence.remedies import explain_history
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.flip import Flip
 
 from .context import Context

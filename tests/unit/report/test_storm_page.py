@@ -13,7 +13,7 @@ from straybit.report.storm.spool import StormSpool
 from straybit.report.suite.story import ReportedTest
 from straybit.report.suite.writer import SuiteJournal
 from straybit.report.write import load_result
-from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.system.host import ComposeHost
 
 
 def make_round(number):

@@ -25,7 +25,7 @@ from straybit.targets.announce import announce
 from straybit.targets.command_trials import open_trial
 from straybit.targets.compose.network.node_names import ALL_LINKS
 from straybit.targets.compose.network.traffic import TEST, link_nodes
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.flip import Link
 from straybit_faults.identity import encode_identity, matches

@@ -26,7 +26,7 @@ from straybit.search.campaign.spec import (
 )
 from straybit.target import System
 from straybit.targets.command_trials import open_trial
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit.targets.pool import Pool
 from straybit.targets.start import CLEAN, PROGRAMS, ReusableSystem, find_target, start_reusable
 from straybit_faults.client import ProxyError

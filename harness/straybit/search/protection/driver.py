@@ -25,8 +25,8 @@ from straybit.search.protection.model import Holdings, Objection, Round, RoundOb
 from straybit.search.protection.outline import written_words
 from straybit.search.protection.places import FilePlace, MessagePlace, file_pattern, place_of
 from straybit.search.protection.supply import ClusterSupply, SpoiledClusterError
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import sender_and_receiver
+from straybit.targets.compose.system.host import ComposeHost
 from straybit_faults.flip import FlipIdError
 
 STEP_S = 0.2

@@ -13,7 +13,7 @@ from straybit.search.protection.model import ClusterOutline
 from straybit.search.protection.roles import Roles
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 
 MAX_WORDS = 100
 _WORD = re.compile(r"\w[\w.-]{3,38}\w", re.ASCII)

@@ -16,7 +16,7 @@ from straybit.targets.cluster import cluster_of
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.description.hints import Hints, hints_in
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
 
 BUDGETS = {"detected": 5.0, "recovered": 15.0}

@@ -23,15 +23,15 @@ from straybit.chaos.workload.s3_clients import CHECKSUMS
 from straybit.quoting import gate
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.shells import UserCommand
-from straybit.targets.compose.disks.node_disks import ContainerDisks
-from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
-from straybit.targets.compose.evidence.replacements import ReplacementCheck
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.maintenance.containers import ContainerMaintenance
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes, without_port
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.node_disks import ContainerDisks
+from straybit.targets.compose.system.replacements import ReplacementCheck
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit.targets.compose.system.volume_rot import VolumeRot
 from straybit_faults.client import Stream
 from straybit_faults.flip import FlipIdError
 from straybit_faults.wire import Direction

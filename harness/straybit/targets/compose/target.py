@@ -28,12 +28,12 @@ from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.evidence.driven_store import DrivenStore
-from straybit.targets.compose.evidence.first_try import check_text, try_description
 from straybit.targets.compose.evidence.s3_endpoints import find_endpoints, remove_bucket
-from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.nodes import compose_system
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
-from straybit.targets.compose.system import ComposeSystem, describe_failure
+from straybit.targets.compose.system.first_try import check_text, try_description
+from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.nodes import compose_system
+from straybit.targets.compose.system.system import ComposeSystem, describe_failure
 from straybit_faults.client import ProxyError
 
 TRAFFIC_TIMEOUT_S = 15.0

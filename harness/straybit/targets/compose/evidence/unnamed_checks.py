@@ -19,8 +19,8 @@ from straybit.targets.compose.evidence.check_advice import (
     reports_damage,
     suggest_pattern,
 )
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import without_port
+from straybit.targets.compose.system.host import ComposeHost
 
 REACTION_S = 2.0
 """For this long after a changed message, any new line may be its rejection."""

@@ -17,7 +17,6 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.disks.node_disks import explaining
 from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.disks.volumes import list_volumes, volumes_in
 from straybit.targets.compose.maintenance import descriptions
@@ -25,7 +24,8 @@ from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.maintenance.substitutes import create_substitute
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST
-from straybit.targets.compose.system import START_POLL_S, ComposeSystem
+from straybit.targets.compose.system.node_disks import explaining
+from straybit.targets.compose.system.system import START_POLL_S, ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.names import suggest_alternatives
 

@@ -7,8 +7,8 @@ from functools import partial
 
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.disks.node_disks import ContainerDisks, explaining
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.node_disks import ContainerDisks, explaining
+from straybit.targets.compose.system.system import ComposeSystem
 
 
 class ClusterChange:

@@ -12,7 +12,7 @@ from straybit.targets.compose.maintenance.arrival import NewNode
 from straybit.targets.compose.maintenance.departure import Departure
 from straybit.targets.compose.maintenance.upgrade import Upgrade
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 
 
 @dataclass(frozen=True)

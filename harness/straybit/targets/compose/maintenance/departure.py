@@ -10,7 +10,7 @@ from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Departure(ClusterChange):

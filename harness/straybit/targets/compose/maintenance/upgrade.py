@@ -9,12 +9,12 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.disks.node_disks import explaining
 from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.maintenance.substitutes import create_substitute, inspect_image
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.node_disks import explaining
+from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Upgrade(ClusterChange):

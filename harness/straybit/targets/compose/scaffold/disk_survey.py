@@ -13,7 +13,6 @@ from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.scope import replica_sets
 from straybit.targets.compose.disks.volumes import ForeignMount
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.scaffold import s3_tryout
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
@@ -21,6 +20,7 @@ from straybit.targets.compose.scaffold.seen import (
     TriedEndpoint,
 )
 from straybit.targets.compose.session import Say
+from straybit.targets.compose.system.host import ComposeHost
 from straybit_faults.disk.protocol import NodeMounts
 
 

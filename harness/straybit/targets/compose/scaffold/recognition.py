@@ -20,8 +20,8 @@ from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.mistakes import first_programs
-from straybit.targets.compose.evidence.first_try import missing_programs
 from straybit.targets.compose.scaffold.configs import find_configs
+from straybit.targets.compose.system.first_try import missing_programs
 
 START_TIMEOUT_S = 30.0
 """How long to repeat each step that fails, since the cluster may still be forming."""

@@ -19,13 +19,13 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.blanks import BLANK_COMMAND
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.evidence.data_commands import CommandConnection
 from straybit.targets.compose.scaffold.recognition import (
     RETRY_INTERVAL_S,
     START_TIMEOUT_S,
     KnownNode,
 )
 from straybit.targets.compose.scaffold.seen import SeenCluster, TriedCommand
+from straybit.targets.compose.system.data_commands import CommandConnection
 
 Errors = dict[str, str]
 """Why something has failed, by container."""

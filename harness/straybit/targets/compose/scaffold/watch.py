@@ -17,7 +17,6 @@ from straybit.targets.compose.containers.programs import await_first_start
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.hints import Hints, S3Hint
 from straybit.targets.compose.evidence.s3_endpoints import remove_bucket
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold import s3_tryout
 from straybit.targets.compose.scaffold.disk_survey import DiskSurvey
@@ -38,6 +37,7 @@ from straybit.targets.compose.scaffold.seen import (
 )
 from straybit.targets.compose.scaffold.tryout import CommandTryout
 from straybit.targets.compose.session import ProxiedApplication, Say, behind_proxies, read_hints
+from straybit.targets.compose.system.host import ComposeHost
 
 WATCH_S = 5.0
 TRAFFIC_INTERVAL_S = 0.5

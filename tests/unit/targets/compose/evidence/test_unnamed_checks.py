@@ -12,7 +12,7 @@ from straybit.report.suite.story import ReportedTest
 from straybit.target import Notice
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.evidence.unnamed_checks import suggest_checks
-from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.system.host import ComposeHost
 
 from ...chaos.conftest import receipt_of
 from ...chaos.histories import flip_history, flip_period, outage_period

@@ -18,8 +18,8 @@ from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.unread_logs import UnreadLogs
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.nodes import ComposeNodes
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.nodes import ComposeNodes
+from straybit.targets.compose.system.system import ComposeSystem
 
 from ...chaos.conftest import FakeCluster
 

@@ -20,8 +20,8 @@ from straybit.chaos.workload.once.seeding import seed, why_unseen
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.stores.store import Store
 from straybit.targets.announce import announce
-from straybit.targets.compose.evidence.data_commands import command_clients
-from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.system.data_commands import command_clients
+from straybit.targets.compose.system.host import ComposeHost
 
 NEEDS_RESET = (
     "`reset` erases the workload's data, and `traffic` cannot be repeated without it. "

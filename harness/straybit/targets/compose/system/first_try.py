@@ -18,7 +18,7 @@ from straybit.targets.compose.description.hints import Hints, hints_as_written
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import find_conflicts, first_programs, refuse
 from straybit.targets.compose.evidence.driven_store import DrivenStore
-from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.system.host import ComposeHost
 
 INSTALL_TIMEOUT_S = 5.0
 """How long a container may take to get a program, which its own command may be installing."""

@@ -15,7 +15,7 @@ from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.workload.workload_set import WorkloadSet
-from straybit.targets.compose.system import START_POLL_S, ComposeSystem
+from straybit.targets.compose.system.system import START_POLL_S, ComposeSystem
 
 
 class ReplacementCheck:

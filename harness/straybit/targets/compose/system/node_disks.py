@@ -22,7 +22,7 @@ from straybit.targets.compose.disks.restart_check import RestartCheck
 from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.disk.private import protocol
 from straybit_faults.disk.private.protocol import CutResult, DiskUsage

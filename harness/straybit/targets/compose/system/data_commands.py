@@ -14,8 +14,8 @@ from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 from straybit.chaos.workload.values import count_values, find_changed_values, value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.node_names import container_of
+from straybit.targets.compose.system.host import ComposeHost
 
 MIN_TIMEOUT_S = 3.0
 """Each command that times out takes a new shell, which is slow."""

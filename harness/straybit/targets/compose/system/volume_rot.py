@@ -21,7 +21,7 @@ from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.stops import paused
 from straybit.targets.compose.disks.stored_data import DataReader, StoredData
 from straybit.targets.compose.disks.volumes import refuse_outside_path, volumes_in
-from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.system.host import ComposeHost
 from straybit_faults.disk import protocol
 from straybit_faults.disk.protocol import DamagedFile, FileStatus, StoredFile
 from straybit_faults.flip import FlipIdError

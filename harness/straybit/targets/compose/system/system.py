@@ -44,13 +44,13 @@ from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.evidence.check_advice import DISK_CHECK
 from straybit.targets.compose.evidence.damage_memory import find_earlier_damage, remember_damage
-from straybit.targets.compose.evidence.data import ComposeData
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
 from straybit.targets.compose.evidence.unnamed_checks import suggest_checks
-from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import link_ends, without_port
+from straybit.targets.compose.system.data import ComposeData
+from straybit.targets.compose.system.host import ComposeHost
 from straybit.waiting import waiting_for
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
