@@ -3,4 +3,5 @@
 `host` is the backend of trials. `system` adds the baseline, and `nodes` adapts that to clusters.
 `first_try` checks the description, and `data` and `data_commands` find the stores.
 `volume_rot` and `node_disks` apply the faults of disks, and `replacements` judges new containers.
+`unnamed_checks` suggests patterns for `checks` after a trial.
 """

@@ -47,10 +47,10 @@ from straybit.targets.compose.evidence.damage_memory import find_earlier_damage,
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
-from straybit.targets.compose.evidence.unnamed_checks import suggest_checks
 from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.unnamed_checks import suggest_checks
 from straybit.waiting import waiting_for
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError

@@ -21,7 +21,7 @@ from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.system.nodes import ComposeNodes
 from straybit.targets.compose.system.system import ComposeSystem
 
-from ...chaos.conftest import FakeCluster
+from ....chaos.conftest import FakeCluster
 
 FLIP = BitFlip("web:queue", value="19.99")
 WRONG = Answer(request="", wrong="billed 99.99")

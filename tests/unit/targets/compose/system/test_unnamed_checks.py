@@ -11,11 +11,11 @@ from straybit.report.console.lines import describe_test
 from straybit.report.suite.story import ReportedTest
 from straybit.target import Notice
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.evidence.unnamed_checks import suggest_checks
 from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.unnamed_checks import suggest_checks
 
-from ...chaos.conftest import receipt_of
-from ...chaos.histories import flip_history, flip_period, outage_period
+from ....chaos.conftest import receipt_of
+from ....chaos.histories import flip_history, flip_period, outage_period
 
 START_UP = "WARNING: corruption checks are off"
 CHATTER = [START_UP, "warn: failed to reach a peer", "Checksum OK", "loading 0001.wal"]
