@@ -11,11 +11,11 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.guardian import Guardian
 from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.engine_volumes import Copies
 from straybit.targets.compose.containers.programs import guess_store
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.copy_plan import CopyPlan, Points
 from straybit.targets.compose.disks.folder_copies import FolderCopies
-from straybit.targets.compose.disks.volumes import Copies
 
 
 def launch(

@@ -19,8 +19,8 @@ from straybit.backends.containers.guardian import Action, Guardian, Teardown
 from straybit.backends.containers.new_volumes import NewVolumes
 from straybit.backends.containers.owner import RUN
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
 from straybit.targets.compose.containers.group import ContainerGroup
-from straybit.targets.compose.disks.volumes import Copies, list_volumes
 from straybit.targets.compose.errors import StartError
 
 STOP_TIMEOUT = ("--timeout", "3")

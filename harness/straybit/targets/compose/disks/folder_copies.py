@@ -14,10 +14,11 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.containers.application import PROJECT, Application
+from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
-from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES, Copies, list_volumes
+from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit_faults.disk import protocol
 
 _UNDO_KEY = "copies"

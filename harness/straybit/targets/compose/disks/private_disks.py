@@ -19,9 +19,10 @@ from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.doctor import Finding
+from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
-from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES, list_volumes
+from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit_faults.disk.private import protocol
 
 _UNDO_KEY = "private disks"

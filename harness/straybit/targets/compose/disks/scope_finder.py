@@ -8,11 +8,11 @@ from dataclasses import replace
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
+from straybit.targets.compose.containers.engine_volumes import Copies
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks.data_mounts import select_data_mounts
 from straybit.targets.compose.disks.scope import Dependencies, RestoreScope, replica_sets
 from straybit.targets.compose.disks.volumes import (
-    Copies,
     ForeignMount,
     find_foreign_mounts,
     mounts_of,

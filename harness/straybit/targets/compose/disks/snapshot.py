@@ -15,11 +15,11 @@ from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 from straybit.backends.containers.owner import OWNER, is_alive, this_owner
 from straybit.backends.containers.revival import Revival, revive
 from straybit.backends.threads import DeferredSignals
+from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
 from straybit.targets.compose.disks.volumes import (
     keeps_creation_times,
-    list_volumes,
     refuse_other_users,
     users_of,
 )

@@ -13,6 +13,7 @@ from straybit.backends.containers.details import ContainerDetails, ContainerSumm
 from straybit.backends.containers.engine import Engine
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.containers.application import PROJECT
+from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
 from straybit_faults.disk.protocol import NodeMounts
@@ -31,12 +32,6 @@ def keeps_creation_times(engine: Engine) -> bool:
     versions = engine.ask(lambda api: api.version(), "the engine's version cannot be read")
     api_version = tuple(map(int, versions["ApiVersion"].split(".")))
     return api_version >= (1, 42)
-
-
-def list_volumes(engine: Engine) -> dict[str, dict[str, Any]]:
-    """Return the description of each of the engine's volumes, by name."""
-    listing = engine.ask(lambda api: api.volumes(), "volumes cannot be listed")
-    return {volume["Name"]: volume for volume in listing["Volumes"] or ()}
 
 
 def users_of(engine: Engine, volumes: Collection[str]) -> list[ContainerSummary]:
@@ -61,27 +56,6 @@ def mounts_of(container: ContainerDetails) -> NodeMounts:
 def volumes_in(*nodes: NodeMounts) -> set[str]:
     """Return the names of the volumes that these nodes can write to."""
     return {volume for mounts in nodes for volume in mounts.values() if volume}
-
-
-@dataclass(frozen=True, kw_only=True)
-class Copies:
-    """What stands in for the user's folders and files during a run."""
-
-    data: frozenset[str] = frozenset()
-    """The volumes for the folders in `copy_mounts`."""
-    others: frozenset[str] = frozenset()
-    """The volumes for other folders. Faults leave them alone, unless they may hold data."""
-    files: frozenset[str] = frozenset()
-    """The paths of the copies of single files, which are bind mounts."""
-
-    @property
-    def volumes(self) -> frozenset[str]:
-        """The volumes for all folders."""
-        return self.data | self.others
-
-    def include(self, mount: Mount) -> bool:
-        """Return whether a mount is one of them."""
-        return mount.name in self.volumes or mount.source in self.files
 
 
 @dataclass(frozen=True)

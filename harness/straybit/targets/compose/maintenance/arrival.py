@@ -13,12 +13,13 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.errors import InvalidTrial
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import kill_each
-from straybit.targets.compose.disks.volumes import list_volumes, volumes_in
+from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.maintenance import descriptions
 from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.maintenance.substitutes import create_substitute
