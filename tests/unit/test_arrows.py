@@ -7,6 +7,7 @@ import sys
 from collections.abc import Collection
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
+from itertools import combinations, permutations, product
 from pathlib import Path
 
 import pytest
@@ -209,6 +210,172 @@ def test_a_front_door_that_imports_another_is_found():
 def test_the_rules_hold_inside_the_folders(module, imported):
     """The parts of `chaos` are layers too, and `search` uses nothing of `apps`."""
     assert upwards(f"straybit.{module}", f"import straybit.{imported}", modules_of("straybit"))
+
+
+COMPOSE = "straybit.targets.compose"
+COMPOSE_STACK = (
+    ("errors",),
+    ("description",),
+    ("containers",),
+    ("network",),
+    ("attach", "fallback"),
+    ("disks",),
+    ("evidence",),
+    ("system",),
+    ("launch",),
+    ("session",),
+    ("maintenance", "scaffold"),
+    ("target", "cluster"),
+)
+"""The folders and modules of `targets/compose`, lowest first. Each imports only lower layers."""
+COMPOSE_RANKS = {part: rank for rank, parts in enumerate(COMPOSE_STACK) for part in parts}
+
+
+def is_in(name: str, *packages: str) -> bool:
+    """Whether a dotted name is one of these packages, or inside one."""
+    return any(f"{name}.".startswith(f"{package}.") for package in packages)
+
+
+def sources_in(*packages: str) -> dict[str, str]:
+    """Return the source of each module in these packages of the harness."""
+    modules = modules_of("straybit")
+    return {name: path.read_text() for name, path in modules.items() if is_in(name, *packages)}
+
+
+def compose_part(name: str) -> str:
+    """Return the folder or top-level module of `targets/compose` that has a name, or ""."""
+    if not name.startswith(f"{COMPOSE}."):
+        return ""
+    return name.removeprefix(f"{COMPOSE}.").partition(".")[0]
+
+
+def stack_violations(sources: dict[str, str]) -> set[str]:
+    """Describe the modules without a layer, and the imports that do not point down the stack."""
+    violations = set()
+    for module, source in sources.items():
+        part = compose_part(module)
+        if part and part not in COMPOSE_RANKS:
+            violations.add(f"{module} has no layer in COMPOSE_STACK")
+            continue
+        # Python runs the package's `__init__` before any layer, so nothing is below it.
+        lower_layers = COMPOSE_STACK[: COMPOSE_RANKS.get(part, 0)]
+        allowed = {"", part}.union(*lower_layers)
+        for name in imports(source):
+            if compose_part(name) not in allowed:
+                violations.add(f"{module} imports {name}")
+    return violations
+
+
+def test_compose_is_a_stack():
+    """Every module has a layer, and imports only from its own folder and from lower layers."""
+    assert stack_violations(sources_in(COMPOSE)) == set()
+
+
+def test_the_stack_is_described_as_it_is():
+    """Every part exists, and the package's docstring lists the layers from the top down."""
+    sources = sources_in(COMPOSE)
+    assert set(COMPOSE_RANKS) <= set(map(compose_part, sources))
+    rows = re.findall(r"^    (\w.*?)  ", sources[COMPOSE], re.MULTILINE)
+    assert rows == [", ".join(parts) for parts in reversed(COMPOSE_STACK)]
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "import {package}.{part}",
+        "from {package} import {part}",
+        "if TYPE_CHECKING:\n    from {package}.{part}.module import Name",
+        "def f():\n    from {package}.{part} import name",
+    ],
+)
+def test_an_import_up_the_stack_is_found(statement):
+    """This holds for any two layers, and for two parts of the same layer."""
+
+    def is_refused(importer, imported):
+        source = statement.format(package=COMPOSE, part=imported)
+        return bool(stack_violations({f"{COMPOSE}.{importer}.planted": source}))
+
+    for lower_layer, upper_layer in combinations(COMPOSE_STACK, 2):
+        for lower, upper in product(lower_layer, upper_layer):
+            assert is_refused(lower, upper)
+            assert not is_refused(upper, lower)
+    for layer in COMPOSE_STACK:
+        for part, neighbour in permutations(layer, 2):
+            assert is_refused(part, neighbour)
+
+
+def test_a_re_export_from_compose_is_found():
+    """It would let a low layer reach a high one through the package."""
+    assert stack_violations({COMPOSE: f"from {COMPOSE}.target import Compose"})
+
+
+@pytest.mark.parametrize("name", ["helpers", "helpers.text", "network_helpers"])
+def test_a_module_without_a_layer_is_found(name):
+    """A new module or folder needs a layer even if it imports nothing."""
+    module = f"{COMPOSE}.{name}"
+    assert stack_violations({module: ""}) == {f"{module} has no layer in COMPOSE_STACK"}
+
+
+def test_the_harness_has_no_relative_imports():
+    """The checks in this file only understand absolute ones."""
+    relative = re.compile(r"^\s*from \.[\w.]* import ", re.MULTILINE)
+    sources = sources_in("straybit")
+    assert [module for module, source in sources.items() if relative.search(source)] == []
+
+
+CONTAINER_PACKAGES = ("straybit.targets", "straybit.backends.containers", "docker")
+
+
+def imports_from(packages: Collection[str], sources: dict[str, str]) -> set[str]:
+    """Describe each import of something in one of these packages."""
+    return {
+        f"{module} imports {name}"
+        for module, source in sources.items()
+        for name in imports(source)
+        if is_in(name, *packages)
+    }
+
+
+def store_folders() -> list[str]:
+    """Return the package of each built-in store."""
+    facts = (ROOT / "harness/straybit/stores").glob("*/facts.toml")
+    return [f"straybit.stores.{path.parent.name}" for path in facts]
+
+
+def test_stores_know_nothing_of_containers():
+    """To a driver, a node is an address, a login and a way to run a command."""
+    sources = sources_in("straybit.stores")
+    assert "straybit.stores.redis.driver" in sources
+    assert imports_from(CONTAINER_PACKAGES, sources) == set()
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "import docker",
+        "from docker.errors import APIError",
+        "from straybit.backends import containers",
+        "from straybit.targets.compose.description.hints import Hints",
+    ],
+)
+def test_a_store_that_imports_containers_is_found(source):
+    """The layers alone would allow Docker and the backends."""
+    assert imports_from(CONTAINER_PACKAGES, {"planted": source})
+
+
+def test_chaos_and_targets_import_no_single_store():
+    """They use the catalog, so a store from another package can do all that ours can."""
+    sources = sources_in("straybit.chaos", "straybit.targets")
+    assert imports_from(store_folders(), sources) == set()
+
+
+@pytest.mark.parametrize(
+    "source",
+    ["from straybit.stores import redis", "from straybit.stores.etcd.driver import DRIVER"],
+)
+def test_an_import_of_a_single_store_is_found(source):
+    """Both the folder and its modules count."""
+    assert imports_from(store_folders(), {"planted": source})
 
 
 def hidden_ways_to_compat(source: str, modules: Collection[str]) -> set[str]:

@@ -1,1 +1,20 @@
-"""Any compose application behind proxies, for trials and for `straybit follow`."""
+"""Any compose application behind proxies, for trials and for `straybit follow`.
+
+This package is a stack. Each part imports only from the rows below its own:
+
+    target, cluster         the entry points: start a system, and build the fixture `cluster`
+    maintenance, scaffold   upgrades and changes of members; `straybit init --file`
+    session                 put the proxies in for one run, and leave the application as it was
+    launch                  start the application, on copies of its folders
+    system                  the backend and the system that trials see
+    evidence                read logs, states, stores and traced messages
+    disks                   save, copy and restore volumes
+    attach, fallback        the two ways to put proxies between the services
+    network                 the names of nodes and links, and the traffic on these
+    containers              find, stop and start containers, and run commands in them
+    description             read the compose file and its `x-straybit`
+    errors                  the errors that callers handle separately
+
+If a module needs something from a higher row, pass that in, or move the module up.
+`tests/unit/test_arrows.py` enforces this order.
+"""

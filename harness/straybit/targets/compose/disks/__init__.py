@@ -1,1 +1,1 @@
-"""The volumes of a compose application: which may be touched, their copies, and their faults."""
+"""The volumes of a compose application: which may be touched, their copies, and their agents."""

@@ -1,1 +1,1 @@
-"""The links between services, their proxies, and the traffic that these see."""
+"""The nodes of an application, the links between them, and the traffic on these links."""
