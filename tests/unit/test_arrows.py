@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import straybit
+from straybit.chaos.workload.catalog import WORKLOADS
 from straybit.compat.modules import MOVED, MOVED_PACKAGES
 from straybit.exports import MODULE_OF
 
@@ -537,3 +538,19 @@ def test_the_table_of_exports_names_where_each_class_is_defined():
     assert sorted(MODULE_OF) == sorted(straybit.__all__)
     for name, module in MODULE_OF.items():
         assert getattr(getattr(straybit, name), "__module__", module) == module
+
+
+def questions_for_classes(classes: Collection[str], source: str) -> set[str]:
+    """Return the calls that ask whether something is one of these classes, or suits it."""
+    names = "|".join(classes)
+    question = rf"\bis(?:instance|subclass)\([^:]*?\b(?:{names})\b|\b(?:{names})\.suits"
+    return set(re.findall(question, source))
+
+
+def test_nothing_asks_for_a_particular_workload_or_kind_of_driver():
+    """Callers ask for a capability, so a new workload needs no change in them."""
+    classes = [workload.__name__ for workload in WORKLOADS] + ["BrokerDriver", "KeyDriver"]
+    assert questions_for_classes(classes, "if not isinstance(workload, WriteOnce): pass")
+    assert questions_for_classes(classes, "filter(Messages.suits, stores)")
+    for module, source in sources_in("straybit.chaos", "straybit.targets").items():
+        assert questions_for_classes(classes, source) == set(), module
