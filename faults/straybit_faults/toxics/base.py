@@ -195,8 +195,19 @@ class Stage(Generic[T]):
             self.timer = None
 
 
+class ChainEditor(Protocol):
+    """The editor of messages, as a chain of stages sees it."""
+
+    @property
+    def inserter(self) -> object | None:
+        """Return the part that puts errors into the replies, if a toxic needs one."""
+
+
 def renew_chain(
-    line: Next, stages: Iterable[Stage[Any]], toxics: Iterable[Armed[Any]], editor: object | None
+    line: Next,
+    stages: Iterable[Stage[Any]],
+    toxics: Iterable[Armed[Any]],
+    editor: ChainEditor | None,
 ) -> tuple[list[Stage[Any]], Any]:
     """Replace the `stages` before the end of `line` by those of `toxics`.
 
@@ -216,8 +227,8 @@ def renew_chain(
     observers = [stage for stage in renewed if stage.observes]
     others = [stage for stage in renewed if not stage.observes]
     chain: list[Any] = [*observers, *([editor] if editor is not None else ()), *others, line]
-    if inserter := getattr(editor, "inserter", None):
-        chain.insert(0, inserter)
+    if editor is not None and editor.inserter is not None:
+        chain.insert(0, editor.inserter)
     for part, following in pairwise(chain):
         part.next = following
     return renewed, chain[0]
