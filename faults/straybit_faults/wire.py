@@ -14,11 +14,11 @@ A parser never changes bytes and never sees a position in the stream, so it cann
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from enum import StrEnum
 from functools import cached_property
 from importlib import import_module
-from typing import Protocol
+from typing import Any, Protocol
 
 import msgspec
 
@@ -27,6 +27,8 @@ from straybit_faults.numbers import Form
 
 __all__ = [
     "GUARD_CLASSES",
+    "BaseParser",
+    "BaseWire",
     "Conversation",
     "Direction",
     "Field",
@@ -201,7 +203,7 @@ class Part(msgspec.Struct, frozen=True):
 
 
 class Parser(Protocol):
-    """One direction of one connection."""
+    """One direction of one connection. `BaseParser` has the optional members."""
 
     def read(self, data: bytes) -> Message | Part | int:
         """Return the message or part at the start of `data`.
@@ -214,29 +216,62 @@ class Parser(Protocol):
         bytes are held back until then.
         """
 
-    # A parser may also have a method `stop(reason: str) -> None`.
-    # It is called when the rest of this direction cannot
-    # be read, so that the other parser does not rely on it.
 
-    # A method `pass_over(data: memoryview) -> int` is called before `read`
-    # while no toxic needs the messages.
-    # It returns the size of the messages at the start of `data` that need not be read,
-    # which may extend beyond `data`.
+class BaseParser:
+    """A `Parser` with a default for each optional member."""
 
-    # A method `skim(data: bytes) -> bool` may be called instead of `read`, between two messages,
-    # with a few bytes that no toxic needs. It returns True if they consist of whole messages,
-    # and later messages will be read as if these had been. Otherwise it changes nothing.
+    pass_over: Callable[[memoryview], int] | None = None
+    """A method that is called before `read` while no toxic needs the messages.
 
-    # The caller's parser may have `exchange_skimmer()` as well. It is called while both directions
-    # are between two messages, and returns None or a function that takes the next bytes of the
-    # caller and then of the callee, as `skim` does. That is used until a parser is called again.
+    It returns the size of the messages at the start of the data that need not be read,
+    which may extend beyond the data.
+    """
 
-    # A parser with `row_kinds`, a set of kinds, also has
-    # `measure_rows(data: memoryview, *, max_count, max_size, whole) -> tuple[int, int]`.
-    # That may be called instead of `read` if the latest message has such a kind. It returns the
-    # size and the number of the messages at the start of `data` that have the same kind and
-    # identity, and need not be read: at most `max_count`, each of at most `max_size` bytes.
-    # The last of them may extend beyond `data`, unless `whole` is true.
+    skim: Callable[[bytes], bool] | None = None
+    """A method that may be called instead of `read`, between two messages.
+
+    It gets a few bytes that no toxic needs. It returns True if they consist of whole messages,
+    and later messages will be read as if these had been. Otherwise it changes nothing.
+    """
+
+    row_kinds: frozenset[str] = frozenset()
+    """The kinds of messages after which `measure_rows` may be called instead of `read`."""
+
+    @property
+    def unanswered(self) -> int | None:
+        """Return the number of requests whose reply has not begun, or None if it is unknown."""
+        return None
+
+    @property
+    def is_open(self) -> bool:
+        """Return whether more parts of the latest reply will follow."""
+        return False
+
+    def read(self, data: bytes) -> Message | Part | int:
+        """See `Parser`."""
+        raise NotImplementedError("a parser needs read")
+
+    def stop(self, reason: str) -> None:
+        """Note that the rest cannot be read, so that the other parser does not rely on it."""
+
+    def exchange_skimmer(self) -> Callable[[bytes, bytes], bool] | None:
+        """Return a function that skims the next bytes of the caller and the callee, or None.
+
+        This is called on the caller's parser while both directions are between two messages.
+        The function works as `skim` does, and is used until a parser is called again.
+        """
+        return None
+
+    def measure_rows(
+        self, data: memoryview, *, max_count: int, max_size: int, whole: bool
+    ) -> tuple[int, int]:
+        """Return the size and the number of the rows at the start of `data`.
+
+        These are messages with the kind and identity of the latest one that need not be read:
+        at most `max_count`, each of at most `max_size` bytes.
+        The last of them may extend beyond `data`, unless `whole` is true.
+        """
+        raise NotImplementedError("a parser with row_kinds needs measure_rows")
 
 
 class Conversation(msgspec.Struct):
@@ -250,7 +285,10 @@ class Conversation(msgspec.Struct):
 
 
 class Wire(Protocol):
-    """A protocol description, registered in the entry point group `straybit.wires`."""
+    """A protocol description, registered in the entry point group `straybit.wires`.
+
+    `BaseWire` has the optional members.
+    """
 
     @property
     def name(self) -> str:
@@ -280,15 +318,65 @@ class Wire(Protocol):
         Fields of an entry are named `OWNER.field`.
         """
 
-    # A wire whose protocol also uses UDP has `open_datagram() -> Conversation`.
-    # Each call of those parsers gets exactly one whole datagram. They return one message of that
-    # size, or raise ValueError.
 
-    # It may also have `recognises_datagram(data: bytes) -> bool`, the counterpart of `opening`.
-    # That never raises, and returns False for anything that could belong to another protocol.
+class BaseWire:
+    """A `Wire` with a default for each optional member."""
 
-    # With `has_short_connections = True`, a proxy reads the first messages of a connection only
-    # if a toxic comes, or many more follow. Until then, it reports nothing as unreadable.
+    name: str
+    kinds: Mapping[str, Direction | None]
+    identity: str | None
+
+    opening: bytes = b""
+    """A regular expression for the first bytes that a caller sends."""
+
+    greeting: bytes = b""
+    """A regular expression for the first bytes of a callee that speaks first."""
+
+    setup: Collection[str] = frozenset()
+    """The kinds, and first words of identities, that are only used to set up a connection."""
+
+    about: Any = None  # the modules with the types of `about` and `errors` import this one
+    """A `ProtocolInfo`, which says which bytes are data, what is an error, and more."""
+
+    errors: Collection[Any] | None = None
+    """The `ErrorRecipe`s for the toxic `server_error`; None for the built-in ones."""
+
+    anywhere: bool = False
+    """Whether the wire knows no protocol, and so can begin to read at any byte of a stream."""
+
+    unasked: bytes | None = None
+    """The first byte of a message from the callee that answers no request."""
+
+    has_short_connections: bool = False
+    """Whether a proxy reads the first messages only if a toxic comes, or many more follow.
+
+    Until then, it reports nothing on that connection as unreadable.
+    """
+
+    open_datagram: Callable[[], Conversation] | None = None
+    """A method that returns the parsers for UDP, if the protocol also uses that.
+
+    Each call of those parsers gets exactly one whole datagram.
+    They return one message of that size, or raise ValueError.
+    """
+
+    recognises_datagram: Callable[[bytes], bool] | None = None
+    """A method that is the counterpart of `opening` for UDP.
+
+    It never raises, and returns False for anything that could belong to another protocol.
+    """
+
+    def open(self) -> Conversation:
+        """See `Wire`."""
+        raise NotImplementedError("a wire needs open")
+
+    def reseal(self, message: bytearray) -> bool:
+        """See `Wire`."""
+        return False
+
+    def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
+        """See `Wire`."""
+        raise NotImplementedError("a wire needs fields")
 
 
 def __getattr__(name: str) -> object:

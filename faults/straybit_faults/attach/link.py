@@ -16,7 +16,7 @@ from straybit_faults.proxy.proxy import Caller
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.proxy.tcp import TcpProxy
 from straybit_faults.receipt import Receipt
-from straybit_faults.toxics import Armed, Toxic
+from straybit_faults.toxics import Armed, Content, Toxic
 from straybit_faults.toxics.transports import acts_on_connections, acts_on_datagrams
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
@@ -74,15 +74,17 @@ class AttachedLink(TcpProxy, DatagramProxy):
 
     def _reaches_connections(self, armed: Armed[Any]) -> bool:
         is_by_role = armed.name in self.sets and self.sets[armed.name].by_role
-        if is_by_role and self._rules_out(getattr(armed.attributes, "wire", None)):
+        toxic = armed.attributes
+        if is_by_role and isinstance(toxic, Content) and self._rules_out(toxic.wire):
             return False  # the wrong parser could find a message, or hold bytes back
-        return self._udp_port(armed) is None and acts_on_connections(armed.attributes)
+        return self._udp_port(armed) is None and acts_on_connections(toxic)
 
     def _rules_out(self, wire: str | None) -> bool:
         """Return whether a wire would have been recognised by now, if the link carried it."""
         if wire is None or not self.recognised or wire in self.recognised:
             return False
-        return any(getattr(find_wire(wire), start, b"") for start in ("opening", "greeting"))
+        protocol = find_wire(wire)
+        return bool(protocol.opening or protocol.greeting)
 
 
 class _DivertedFlow(Flow):

@@ -21,7 +21,7 @@ from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.proxy.stream import BUFFER, ByteSource, TcpStream
 from straybit_faults.proxy.tls.sockets import TlsSocket
 from straybit_faults.toxics import Matcher
-from straybit_faults.wire import Direction, Wire
+from straybit_faults.wire import BaseWire, Direction
 from straybit_faults.wires import find_wire, recognise_wire
 
 LINGER_S = 1.0
@@ -77,7 +77,7 @@ class TcpConnection:
     finished_streams: int = 0
     followed: set[str] = field(default_factory=set)
     """Names of the wires that read this connection, or that cannot read it."""
-    sought: dict[str, Wire] = field(default_factory=dict)
+    sought: dict[str, BaseWire] = field(default_factory=dict)
     """Wires that will start to read at the next request."""
     has_missed: bool = False
     """Whether the caller has sent bytes that none of these wires recognised as a request."""
@@ -95,7 +95,7 @@ class TcpConnection:
         self.up.back, self.down.back = self.down, self.up
         if self.proxy.armed or self.guesses:
             self.arm()
-        elif getattr(self.proxy.wire, "has_short_connections", False):
+        elif self.proxy.wire is not None and self.proxy.wire.has_short_connections:
             self.backlog = Backlog((self.up, self.down), self.arm)
         elif self.proxy.wire is not None:
             self.arm()
@@ -226,7 +226,7 @@ class TcpConnection:
         """Close the other connections of the toxic's links, and reset new ones."""
         self.proxy.server.start_outage(matcher)
 
-    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
+    def remove_reply(self, wire: BaseWire, request: bytes, *, after: int) -> None:
         """Remove the reply to a duplicated request, which comes `after` that many more replies."""
         self.down.remove_reply(wire, request, after=after)
 
@@ -245,7 +245,7 @@ class TcpConnection:
                 self.proxy.event("lost", connection=self.number, reason=why)
         for name in wires - self.followed - self.sought.keys():
             wire = find_wire(name)
-            if (self.up.received or self.down.received) and not getattr(wire, "anywhere", False):
+            if (self.up.received or self.down.received) and not wire.anywhere:
                 self.sought[name] = wire
                 self.has_missed = False
                 reason = self._refusal(wire)
@@ -257,9 +257,9 @@ class TcpConnection:
             self.up.editor.seek = self._recognise if self.sought or self.guesses else None
             self.down.editor.seek = self._hear if self.guesses else None
 
-    def _refusal(self, wire: Wire) -> str | None:
+    def _refusal(self, wire: BaseWire) -> str | None:
         """Return why no wire can read this already open connection, or None if one can."""
-        if not getattr(wire, "opening", b""):
+        if not wire.opening:
             return (
                 "the connection was open already; "
                 "create the proxy with this wire to follow all connections"
@@ -297,11 +297,11 @@ class TcpConnection:
             return
         text = bytes(data[:_OPENING])
         for wire in tuple(self.sought.values()):
-            if re.match(getattr(wire, "opening", b""), text, re.DOTALL):
+            if re.match(wire.opening, text, re.DOTALL):
                 del self.sought[wire.name]
                 self._follow(wire, unnamed=UNNAMED)
 
-    def _follow(self, wire: Wire, greeting: bytes = b"", *, unnamed: str = "") -> None:
+    def _follow(self, wire: BaseWire, greeting: bytes = b"", *, unnamed: str = "") -> None:
         """Read with `wire` from here on.
 
         If replies cannot be matched to requests, `unnamed` says why.

@@ -44,7 +44,7 @@ from straybit_faults.proxy.sizer import Sizer
 from straybit_faults.proxy.staller import Staller
 from straybit_faults.toxics import Matcher, Next, Timer
 from straybit_faults.toxics.interruption import Interruption
-from straybit_faults.wire import Message, Parser, Part, Wire
+from straybit_faults.wire import BaseWire, Message, Parser, Part, Wire
 
 PATIENCE_S = 2.0
 """How long to wait for the rest of a message; after that, the bytes are passed on unchanged."""
@@ -148,11 +148,7 @@ class Editor:
         new = [matcher for matcher in self.matchers if matcher not in before]
         wires = {matcher.attributes.wire for matcher in new}
         for reader in self.readers:
-            if (
-                reader.at == ENDLESS
-                and reader.wire.name in wires
-                and getattr(reader.wire, "anywhere", False)
-            ):
+            if reader.at == ENDLESS and reader.wire.name in wires and reader.wire.anywhere:
                 reader.at = self.fed  # for a new toxic, the rest of the stream is one message
         for matcher in new:
             self._byte_aims.aim_at_offset(matcher, self.base)
@@ -522,7 +518,7 @@ class Editor:
         self.base += len(data)
         self.send(data if start >= self.discarded_until else data[self.discarded_until - start :])
 
-    def answer(self, data: bytes, wire: Wire) -> None:
+    def answer(self, data: bytes, wire: BaseWire) -> None:
         """Send the reply that the sender of a held message waits for, such as `100 Continue`.
 
         Does nothing in the middle of a message: the sender then waits until its own timeout.

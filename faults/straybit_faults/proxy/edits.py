@@ -164,7 +164,7 @@ class PendingEdits:
     def _remove_replies(self, edit: Edit, duplicates: list[Copy]) -> None:
         """Keep the replies to duplicates from the caller, if the wire can tell which they are."""
         reader = edit.reader
-        unanswered = getattr(reader.parser, "unanswered", None)
+        unanswered = reader.parser.unanswered
         if (
             self._editor.connection is None
             or unanswered is None

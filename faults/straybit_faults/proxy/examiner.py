@@ -148,7 +148,7 @@ class Examiner:
 
         if self._timer is not None:
             self._timer.cancel()
-        is_unknown = getattr(self.pending[0].reader.wire, "anywhere", False)
+        is_unknown = self.pending[0].reader.wire.anywhere
         pause_s = UNKNOWN_PROTOCOL_PAUSE_S if is_unknown else PAUSE_S
         stream = self._record.stream
         self._timer = stream.at(stream.now() + pause_s, on_pause)

@@ -25,7 +25,8 @@ from straybit_faults.toxics.interruption import Interruption
 from straybit_faults.toxics.outage import Outage
 from straybit_faults.toxics.server_error import ServerError
 from straybit_faults.toxics.stall import Stall
-from straybit_faults.wire import Direction, Message, Part, Wire
+from straybit_faults.wire import BaseWire, Direction, Message, Part
+from straybit_faults.wires.adapters import unwrap
 
 _HEAD = 9  # bytes of a message that an error reply needs: the head of an HTTP/2 frame
 _PATIENCE_S = 2.0  # how long an error reply waits for the end of another message
@@ -42,7 +43,7 @@ class EditedConnection(Protocol):
     def start_outage(self, matcher: Matcher) -> None:
         """Close the other connections of the toxic's links, and reset new ones."""
 
-    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
+    def remove_reply(self, wire: BaseWire, request: bytes, *, after: int) -> None:
         """Remove the reply to a duplicated request, which comes `after` that many more replies."""
 
 
@@ -64,7 +65,7 @@ class InterruptedEditor(Protocol):
     def back(self) -> InterruptedEditor | None:
         """The editor of the other direction."""
 
-    def reader_of(self, wire: Wire) -> Reader | None:
+    def reader_of(self, wire: BaseWire) -> Reader | None:
         """Return the reader of a wire."""
 
     def release_until(self, stop: int) -> None:
@@ -140,7 +141,7 @@ class Interrupter:
     def extend(self, reader: Reader, start: int, part: Part) -> None:
         """Move the marks that wait for the end of an open message, if this part ends it."""
         # A wire without framing only finds an end after the answer, so its first part must do.
-        if part.last or getattr(reader.wire, "anywhere", False):
+        if part.last or reader.wire.anywhere:
             self.end_message(start + part.size, reader)
 
     def end_message(self, end: int, reader: Reader | None = None) -> None:
@@ -225,9 +226,7 @@ class Interrupter:
         if _has_stand_in(toxic):
             if size == ENDLESS:
                 raise ValueError("the size of the request is not known")
-        elif getattr(reader.parser, "unanswered", 0) > 1 or getattr(
-            replies.parser, "is_open", False
-        ):
+        elif (reader.parser.unanswered or 0) > 1 or replies.parser.is_open:
             raise ValueError("an earlier request on its connection still waits for its reply")
 
     def _send_stand_in(self, mark: Mark, toxic: ServerError) -> None:
@@ -240,7 +239,7 @@ class Interrupter:
             self._record.missed(mark.step, "another toxic has replaced the request")
             return
         try:
-            stand_in = recipe.stand_in(message.kind, mark.reader.parser)
+            stand_in = recipe.stand_in(message.kind, unwrap(mark.reader.parser))
         except ValueError as error:
             self._record.missed(mark.step, str(error))
             return

@@ -15,7 +15,7 @@ from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.toxics import Armed, Content, Matcher, Toxic
-from straybit_faults.wire import Direction, Wire
+from straybit_faults.wire import BaseWire, Direction
 from straybit_faults.wires import find_wire
 
 
@@ -45,7 +45,7 @@ class Proxy(ABC):
         self.name = name
         self.listen = listen
         self.set_upstream(upstream)
-        self.wire: Wire | None = None
+        self.wire: BaseWire | None = None
         self.recognises = False
         self.recognised: set[str] = set()
         """The wires that were chosen for its connections."""
@@ -121,11 +121,7 @@ class Proxy(ABC):
     def check(self, kind: str, toxic: Toxic) -> None:
         """Raise ApiError for a toxic of type `kind` that can never act on this proxy."""
         wire = toxic.wire if isinstance(toxic, Content) else None
-        if (
-            self.wire is None
-            or wire in (None, self.wire.name)
-            or getattr(find_wire(wire), "anywhere", False)
-        ):
+        if self.wire is None or wire in (None, self.wire.name) or find_wire(wire).anywhere:
             return
         raise ApiError.bad_body(
             f"{self.name} speaks {self.wire.name}, so no message of {wire} will ever come"

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import msgspec
 
 from straybit_faults.proxy.predecessor import Predecessor
 from straybit_faults.wire import Message, Parser, Part, Wire
 from straybit_faults.wires import recognise_wire
+from straybit_faults.wires.adapters import complete_parser, complete_wire
 
 ENDLESS = 1 << 62
 """The end of a message that extends to the end of the stream, as a stream offset."""
@@ -47,7 +48,7 @@ class Reader:
 
     def __init__(self, wire: Wire, parser: Parser, at: int, *, unnamed: str = "") -> None:
         self._unnamed = unnamed
-        self.wire = wire
+        self.wire = complete_wire(wire)
         self.at = at
         self.looked = at  # stream offset after the last byte that the parser was shown
         self.window = WINDOW
@@ -58,10 +59,10 @@ class Reader:
         self.counted = 0
         """Number of messages that began while the editor had toxics."""
         self.predecessor = Predecessor()
-        self.parser = parser
-        self._pass_over = getattr(parser, "pass_over", None)
-        self._skim: Callable[[bytes], bool] | None = getattr(parser, "skim", None)
-        self.row_kinds: frozenset[str] = getattr(parser, "row_kinds", frozenset())
+        self.parser = complete_parser(parser)
+        self._pass_over = self.parser.pass_over
+        self._skim = self.parser.skim
+        self.row_kinds = self.parser.row_kinds
         """The kinds of messages after which `pass_rows` may be called."""
         self._fed = at  # stream offset after the last byte that was fed
         self._head = bytearray()  # bytes from `at` on, too few to recognise the next message
@@ -71,8 +72,7 @@ class Reader:
 
     def stop(self, reason: str) -> None:
         """Tell the parser that reading has ended, so the other direction stops relying on it."""
-        if hasattr(self.parser, "stop"):
-            self.parser.stop(reason)
+        self.parser.stop(reason)
 
     @property
     def has_part(self) -> bool:
@@ -116,8 +116,8 @@ class Reader:
     def pass_rows(
         self, data: memoryview, *, max_count: int, max_size: int, whole: bool
     ) -> tuple[int, int]:
-        """Pass over rows like the latest message; return their size and number. See `Parser`."""
-        measure = self.parser.measure_rows  # type: ignore[attr-defined]  # it has `row_kinds`
+        """Pass over rows like the latest one; return their size and number. See `BaseParser`."""
+        measure = self.parser.measure_rows
         size, count = measure(data, max_count=max_count, max_size=max_size, whole=whole)
         self.at += size
         return size, count

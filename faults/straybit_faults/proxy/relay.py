@@ -61,5 +61,4 @@ class RelayReader:
         up, down = self._up.skimming_reader(), self._down.skimming_reader()
         if up is None or down is None or up.wire is not down.wire:
             return None
-        find = getattr(up.parser, "exchange_skimmer", None)
-        return None if find is None else find()
+        return up.parser.exchange_skimmer()

@@ -5,7 +5,7 @@ They have seen each request once, and so they must see one reply.
 To find where the extra reply begins, the filter reads ahead with a copy of the editor's reader.
 To find where it ends, it uses a new conversation that consists of the duplicate alone.
 
-A wire takes part if its parser of requests has `unanswered`,
+A wire takes part if its parser of requests knows `unanswered`,
 and its replies have the kind `reply` and come in the order of the requests.
 """
 
@@ -18,7 +18,8 @@ from copy import deepcopy
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.toxics import Next
-from straybit_faults.wire import Message, Part, Wire
+from straybit_faults.wire import BaseWire, Message, Part
+from straybit_faults.wires.adapters import unwrap
 
 
 class ReplyFilter:
@@ -26,7 +27,7 @@ class ReplyFilter:
 
     next: Next
 
-    def __init__(self, editor: Editor, wire: Wire, done: Callable[[], None]) -> None:
+    def __init__(self, editor: Editor, wire: BaseWire, done: Callable[[], None]) -> None:
         self._editor = editor
         self._wire = wire
         self._done = done
@@ -71,13 +72,15 @@ class ReplyFilter:
             raise UnreadableError
         if reader.at >= start + len(data):
             return len(data)
-        scout = deepcopy(reader, {id(self._wire): self._wire})
+        shared = {id(wire): wire for wire in (self._wire, unwrap(self._wire))}
+        scout = deepcopy(reader, shared)
         events = scout.feed(data)
-        unasked = getattr(self._wire, "unasked", None)
+        unasked = self._wire.unasked
         while True:
             at = scout.at - start
-            is_between = at >= 0 and not _is_open(scout)
-            if is_between and self._passed >= self._due[0][0] and data[at : at + 1] != unasked:
+            is_between = at >= 0 and not scout.parser.is_open
+            is_due = is_between and self._passed >= self._due[0][0]
+            if is_due and bytes(data[at : at + 1]) != unasked:
                 return min(at, len(data))
             found = next(events, None)
             if found is None:
@@ -98,7 +101,7 @@ class ReplyFilter:
 class _ExtraReply:
     """The reply to one duplicate, including interim replies such as `100 Continue`."""
 
-    def __init__(self, wire: Wire, request: bytes) -> None:
+    def __init__(self, wire: BaseWire, request: bytes) -> None:
         conversation = wire.open()
         list(Reader(wire, conversation.up, 0).feed(memoryview(request)))
         self._reader = Reader(wire, conversation.down, 0)
@@ -109,7 +112,7 @@ class _ExtraReply:
         """Take the next bytes; return where the reply ends in them, or None if it continues."""
         start, self._fed = self._fed, self._fed + len(data)
         events = self._reader.feed(data)
-        while not self._has_begun or _is_open(self._reader):
+        while not self._has_begun or self._reader.parser.is_open:
             found = next(events, None)
             if found is None:
                 return None
@@ -119,7 +122,3 @@ class _ExtraReply:
 
 def _is_reply(event: Message | Part) -> bool:
     return isinstance(event, Message) and event.kind == "reply"
-
-
-def _is_open(reader: Reader) -> bool:
-    return getattr(reader.parser, "is_open", False)

@@ -34,7 +34,7 @@ from straybit_faults.toxics.attributes import read_attributes
 from straybit_faults.toxics.content import HeldMessage
 from straybit_faults.toxics.outage import Outage
 from straybit_faults.toxics.sweep import Sweep
-from straybit_faults.wire import Wire
+from straybit_faults.wire import BaseWire
 from straybit_faults.wires import find_wire
 
 T = TypeVar("T")
@@ -349,7 +349,7 @@ def _listens(proxy: Proxy, listen: str) -> bool:
     )
 
 
-def _read_wire(name: str | None) -> Wire | None:
+def _read_wire(name: str | None) -> BaseWire | None:
     return None if name in (None, AUTO) else _read_or_refuse(find_wire, name)
 
 

@@ -61,7 +61,7 @@ class Sizer:
     def measure(self, fed: int, *, is_final: bool = False) -> None:
         """Decide about the messages that are large enough by now, or about all."""
         for reader, unsized in tuple(self.pending.items()):
-            has_no_end = getattr(reader.wire, "anywhere", False)
+            has_no_end = reader.wire.anywhere
             if is_final or has_no_end or self._size_so_far(reader, fed) >= unsized.needed:
                 self.finish(reader, fed)
 

@@ -43,7 +43,7 @@ from straybit_faults.proxy.tls.sockets import TlsSocket
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Stage
 from straybit_faults.toxics.base import renew_chain
-from straybit_faults.wire import Direction, Wire
+from straybit_faults.wire import BaseWire, Direction
 
 BUFFER = 65_536
 """Size of one read in bytes,
@@ -503,7 +503,7 @@ class TcpStream:
             # clients often remove a toxic and then ask whether its change was delivered
             self.watch.poll()
 
-    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
+    def remove_reply(self, wire: BaseWire, request: bytes, *, after: int) -> None:
         """Remove the reply to a duplicated request, which comes `after` that many more replies."""
         if self.editor is None:
             return

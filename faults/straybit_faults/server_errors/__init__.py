@@ -5,6 +5,8 @@ A wire from another package supplies its own in the attribute `errors`.
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from straybit_faults.server_errors import mysql, postgres, resp, s3
 from straybit_faults.server_errors.model import ErrorRecipe, StandIn
 from straybit_faults.wires import find_wire
@@ -21,5 +23,7 @@ _BUILT_IN = {
 
 def errors_of(wire: str) -> dict[str, ErrorRecipe]:
     """Return the errors of a wire by name. Raises UnknownWireError."""
-    recipes = getattr(find_wire(wire), "errors", _BUILT_IN.get(wire, ()))
+    recipes: Collection[ErrorRecipe] | None = find_wire(wire).errors
+    if recipes is None:
+        recipes = _BUILT_IN.get(wire, ())
     return {recipe.name: recipe for recipe in recipes}

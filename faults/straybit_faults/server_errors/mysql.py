@@ -9,6 +9,7 @@ import re
 
 from straybit_faults.server_errors.model import ErrorRecipe, StandIn, changes_rows
 from straybit_faults.wire import Parser
+from straybit_faults.wires.framed import FramedParser
 from straybit_faults.wires.mysql_session import MysqlSession
 
 _QUERY, _PING = b"\x03", b"\x0e"
@@ -29,7 +30,7 @@ def _error(code: int, state: str, text: str) -> bytes:
 
 def _idle_session(parser: Parser) -> MysqlSession:
     """Return the parser's session. Raises ValueError if more than one request is unanswered."""
-    session = getattr(parser, "session", None)
+    session = parser.session if isinstance(parser, FramedParser) else None
     if not isinstance(session, MysqlSession) or len(session.waiting) > 1:
         raise ValueError("another request on its connection still waits for its reply")
     return session

@@ -16,7 +16,7 @@ from straybit_faults.toxics.interruption import Interruption
 from straybit_faults.toxics.latency import Latency
 from straybit_faults.toxics.reorder import Reorder
 from straybit_faults.toxics.timeout import Timeout
-from straybit_faults.wire import Conversation, Wire
+from straybit_faults.wire import BaseWire, Conversation
 from straybit_faults.wires.registry import added_wires, find_wire, load_wires
 
 DATAGRAM = "datagram"
@@ -25,15 +25,14 @@ DATAGRAM = "datagram"
 _MADE_FOR_DATAGRAMS = ("loss", "delay", "reorder")
 
 
-def reads_datagrams(wire: Wire) -> bool:
+def reads_datagrams(wire: BaseWire) -> bool:
     """Return whether a wire describes a protocol on UDP."""
-    return wire.name == DATAGRAM or hasattr(wire, "open_datagram")
+    return wire.name == DATAGRAM or wire.open_datagram is not None
 
 
-def open_datagram(wire: Wire) -> Conversation:
+def open_datagram(wire: BaseWire) -> Conversation:
     """Return the parsers for one datagram. Other wires read it like a short stream."""
-    conversation: Conversation = getattr(wire, "open_datagram", wire.open)()
-    return conversation
+    return wire.open() if wire.open_datagram is None else wire.open_datagram()
 
 
 def recognise_datagram(data: bytes) -> str:
@@ -50,7 +49,7 @@ def _recognisers(_added: tuple[str, ...]) -> dict[str, Callable[[bytes], bool]]:
     return {
         name: wire.recognises_datagram
         for name, wire in load_wires()
-        if hasattr(wire, "recognises_datagram")
+        if wire.recognises_datagram is not None
     }
 
 

@@ -8,8 +8,7 @@ from straybit_faults.wires.registry import find_wire, load_wires
 
 def about_wire(name: str) -> ProtocolInfo:
     """Return what is known about the protocol that a wire describes. Raises UnknownWireError."""
-    about: ProtocolInfo = getattr(find_wire(name), "about", None) or ProtocolInfo()
-    return about
+    return find_wire(name).about or ProtocolInfo()
 
 
 def known_schemes() -> dict[str, tuple[str, int]]:

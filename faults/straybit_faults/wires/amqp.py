@@ -23,6 +23,7 @@ from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireO
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
+from straybit_faults.wires.grammar import BaseSession
 from straybit_faults.wires.header_names import header_class
 
 _PROPERTIES = (
@@ -178,10 +179,8 @@ _GET_EMPTY = b"\0\x3c\0\x48"
 _VERBS = frozenset(verb for verbs in _ABOUT_NAMES.values() for verb in verbs.values())
 
 
-class _Session:
+class _Session(BaseSession):
     """Names each frame after the message, or the request, to which it belongs on its channel."""
-
-    direction = Direction.UP
 
     def __init__(self) -> None:
         self.contents: dict[tuple[Direction, bytes], str] = {}

@@ -5,11 +5,11 @@ Each datagram is one message with a single field, which holds all its bytes.
 
 from __future__ import annotations
 
-from straybit_faults.wire import Conversation, Field, Message
+from straybit_faults.wire import BaseParser, Conversation, Field, Message
 from straybit_faults.wires.raw import RawWire
 
 
-class DatagramParser:
+class DatagramParser(BaseParser):
     """One direction; each call receives exactly one datagram."""
 
     def read(self, data: bytes) -> Message:

@@ -13,11 +13,12 @@ Parsing stops if a message spans several chunks.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import ClassVar
 
 from straybit_faults.wire import (
+    BaseParser,
+    BaseWire,
     Conversation,
     Direction,
     Field,
@@ -26,7 +27,6 @@ from straybit_faults.wire import (
     Message,
     Parser,
     Part,
-    Wire,
 )
 from straybit_faults.wires.http1 import WIRE as HTTP
 from straybit_faults.wires.protobuf import read_varint
@@ -151,7 +151,7 @@ def _identify(kind: str, size: int, fields: list[Field]) -> Message:
     return Message(kind, size, fields, "other" if "entry" in owners else "empty")
 
 
-class _Replies:
+class _Replies(BaseParser):
     """Reads HTTP until a stream begins, and then the messages in its chunks."""
 
     def __init__(self, http: Parser) -> None:
@@ -185,11 +185,11 @@ class _Replies:
         return Part(len(line + end))
 
 
-class _Raft(Wire):
+class _Raft(BaseWire):
     name = "etcd-raft"
     identity = "put"
     opening = rb"GET /raft/stream/(message|msgapp)/\w+ HTTP/1\.1\r\n.+"
-    kinds: ClassVar[dict[str, Direction | None]] = {
+    kinds: Mapping[str, Direction | None] = {
         **HTTP.kinds,
         **dict.fromkeys(
             (*_TYPES.values(), "entries", "keepalive", "msgapp_keepalive", "other"), Direction.DOWN

@@ -30,9 +30,19 @@ import google_crc32c
 from straybit_faults.about import ProtocolInfo
 from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
 from straybit_faults.released import FixedFrames
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message
+from straybit_faults.wire import (
+    BaseParser,
+    BaseWire,
+    Conversation,
+    Direction,
+    Field,
+    FieldClass,
+    Message,
+)
+from straybit_faults.wires.adapters import complete_session, unwrap
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.grammar import (
+    BaseSession,
     Checksum,
     Expected,
     Frames,
@@ -82,7 +92,7 @@ MAX_TEXT = 4_096
 
 
 @dataclass(eq=False)
-class Framed:
+class Framed(BaseWire):
     """A protocol: the frames of the caller (`up`) and of the callee (`down`, the same by default).
 
     `opening` is a regular expression for the first bytes that a caller sends,
@@ -208,7 +218,7 @@ class _Link:
     """
 
     def __init__(self, framed: Framed) -> None:
-        self.session = framed.session() if framed.session is not None else None
+        self.session = complete_session(framed.session()) if framed.session is not None else None
         self.up = FramedParser(self, framed.up, Direction.UP)
         self.down = FramedParser(self, framed.down or framed.up, Direction.DOWN)
 
@@ -220,12 +230,12 @@ class MoreError(Exception):
         self.need = need
 
 
-class FramedParser:
+class FramedParser(BaseParser):
     """Parses one direction; see the module."""
 
     def __init__(self, link: _Link, frames: Frames, direction: Direction | None = None) -> None:
         self.frames = frames
-        self._direction = direction if hasattr(link.session, "direction") else None
+        self._direction = direction
         self.answers: Pending[Frames] = Pending(MAX_ANSWERS)
         self._link = link
         self._known: dict[bytes, tuple[Frames, bytes, Kind, Message]] = {}
@@ -238,7 +248,7 @@ class FramedParser:
     @property
     def session(self) -> Session | None:
         """The session of the connection, if the wire has one."""
-        return self._link.session
+        return unwrap(self._link.session)
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
@@ -251,8 +261,8 @@ class FramedParser:
             frames = frames.otherwise
         if frames is None:
             raise ValueError(f"a frame that begins with byte {data[0]}")
-        if self._direction is not None:
-            session.direction = self._direction  # type: ignore[union-attr]  # only set if the session has it
+        if session is not None and self._direction is not None:
+            session.direction = self._direction
         known = self._known.get(data[: frames.length_at + frames.length_size])
         try:
             if known is not None and known[0] is frames and data.startswith(known[1]):
@@ -282,11 +292,11 @@ class FramedParser:
         if self.answers or self.frames is not expected:  # the format has changed since
             return 0
         size, count = _equal_pieces(data, like, frames)
-        counted = getattr(self._link.session, "pass_over", None)
-        if count and counted:
+        session = self._link.session
+        if count and session is not None:
             if self._direction is not None:
-                self._link.session.direction = self._direction  # type: ignore[union-attr]  # as in `read`
-            count = counted(data, count)
+                session.direction = self._direction
+            count = session.pass_over(data, count)
         return size * count
 
     def _locate(self, data: bytes, frames: Frames) -> tuple[Kind, Message]:
@@ -403,11 +413,12 @@ class _Frame:
             str(read_number(text, field.form)) if field.is_number else text.decode(errors="replace")
         )
 
-    def kind(self, kinds: Kind | Kinds | Expected, session: Any) -> Kind:  # noqa: ANN401 - a Session with `expect`
+    def kind(self, kinds: Kind | Kinds | Expected, session: BaseSession | None) -> Kind:
         """Return the kind of message that the tags, or the session, indicate."""
         while not isinstance(kinds, Kind):
             found: Kind | Kinds | Expected | None
             if isinstance(kinds, Expected):
+                assert session is not None, "a wire with Expected kinds needs a session"
                 tag = self.take(kinds.at, 1) if kinds.at < self.size else b"\0"
                 found, self.looked = kinds.kinds.get(session.expect(kinds, tag[0], self.size)), inf
             else:

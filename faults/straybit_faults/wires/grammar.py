@@ -13,7 +13,7 @@ import msgspec
 
 from straybit_faults.numbers import Form
 from straybit_faults.released import fixed_part
-from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wire import Direction, Field, FieldClass, Message
 
 
 @dataclass(frozen=True)
@@ -156,7 +156,10 @@ class Checksum(msgspec.Struct, frozen=True):
 
 
 class Session(Protocol):
-    """State of one connection, taken from earlier messages to name later ones."""
+    """State of one connection, taken from earlier messages to name later ones.
+
+    `BaseSession` has the optional members.
+    """
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Return `message` with its identity and more descriptive field names.
@@ -168,13 +171,27 @@ class Session(Protocol):
         Raises ValueError if the rest of the connection cannot be read.
         """
 
-    # If a session has an attribute `direction`, it is set to the direction of each message.
 
-    # If any frames have `Expected` kinds,
-    # a session also has `expect(kinds: Expected, first: int, size: int) -> str`.
-    # It returns the kind of a frame of that size, given the byte that `kinds` names,
-    # and changes no state.
+class BaseSession:
+    """A `Session` with a default for each optional member."""
 
-    # If it counts pieces (see `Kind`), it has `pass_over(data: memoryview, count: int) -> int`.
-    # That counts up to `count` frames with equal heads at the start of `data`,
-    # and returns how many.
+    direction: Direction = Direction.UP
+    """The direction of the current message, which the parser sets."""
+
+    def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
+        """See `Session`."""
+        raise NotImplementedError("a session needs name")
+
+    def expect(self, kinds: Expected, first: int, size: int) -> str:
+        """Return the kind of a frame of that size, given the byte that `kinds` names.
+
+        This changes no state.
+        """
+        raise NotImplementedError("a session needs expect if any frames have Expected kinds")
+
+    def pass_over(self, data: memoryview, count: int) -> int:
+        """Count up to `count` frames with equal heads at the start of `data`; return how many.
+
+        Override this if the session counts pieces; see `Kind`.
+        """
+        return count

@@ -20,14 +20,23 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import ClassVar
 
 import msgspec
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.operation import CallPart
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
+from straybit_faults.wire import (
+    BaseParser,
+    BaseWire,
+    Conversation,
+    Direction,
+    Field,
+    FieldClass,
+    Message,
+    Part,
+)
 from straybit_faults.wires import aws_actions, websocket
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.content_codings import body_encoding, parse_codings
@@ -114,7 +123,7 @@ class _Requests(Pending[_Request]):
         """The parser for each sender after an upgrade to WebSocket."""
 
 
-class _Parser(ABC):
+class _Parser(BaseParser, ABC):
     """The parser of one direction.
 
     Subclasses name each message and determine how its body is delimited.
@@ -548,11 +557,11 @@ _HTTP_REMEDY = (
 )
 
 
-class Http1Wire(Wire):
+class Http1Wire(BaseWire):
     """HTTP/1.0 and 1.1, and WebSocket."""
 
     name = "http1"
-    kinds: ClassVar = {
+    kinds: Mapping[str, Direction | None] = {
         "request": Direction.UP,
         **dict.fromkeys(("reply", "continue", "upgrade"), Direction.DOWN),
         **dict.fromkeys(websocket.KINDS),

@@ -23,6 +23,7 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
+from straybit_faults.wires.grammar import BaseSession
 from straybit_faults.wires.grpc_messages import HEAD, Messages
 from straybit_faults.wires.header_names import header_class
 from straybit_faults.wires.http_operations import http_operation
@@ -164,10 +165,8 @@ class _Stream:
         return status if status >= "400" and status not in ("404", "410") else ""
 
 
-class _Session:
+class _Session(BaseSession):
     """Decodes the headers of both directions, and names frames after their request."""
-
-    direction = Direction.UP
 
     def __init__(self, *, max_streams: int = MAX_STREAMS) -> None:
         self.streams: Recent[bytes, _Stream] = Recent(max_streams)

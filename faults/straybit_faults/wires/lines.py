@@ -16,7 +16,18 @@ from functools import partial
 import msgspec
 
 from straybit_faults.about import ProtocolInfo
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Parser, Part
+from straybit_faults.wire import (
+    BaseParser,
+    BaseWire,
+    Conversation,
+    Direction,
+    Field,
+    FieldClass,
+    Message,
+    Parser,
+    Part,
+)
+from straybit_faults.wires.adapters import complete_session
 from straybit_faults.wires.framed import MoreError, Session, text_of
 from straybit_faults.wires.tls import OPAQUE, SETUP
 from straybit_faults.wires.tls import WIRE as TLS
@@ -50,7 +61,7 @@ class LineKind(msgspec.Struct, frozen=True):
 
 
 @dataclass(eq=False)
-class Lines:
+class Lines(BaseWire):
     """A protocol: the lines of the caller (`up`) and of the callee (`down`).
 
     The first pattern that matches counts.
@@ -106,7 +117,7 @@ class Lines:
         return self.classes.get(name, usual)
 
 
-class LineParser:
+class LineParser(BaseParser):
     """Parses one direction; see the module."""
 
     def __init__(self, wire: Lines, session: Session, direction: Direction) -> None:
@@ -115,7 +126,7 @@ class LineParser:
         self._lines = [
             (line, re.compile(line.pattern, re.IGNORECASE | re.DOTALL)) for line in lines
         ]
-        self._session = session
+        self._session = complete_session(session)
         self._direction = direction
         self._sealed: Parser | None = None
 
@@ -158,8 +169,7 @@ class LineParser:
             if line.error
             else ""
         )
-        if hasattr(self._session, "direction"):
-            vars(self._session)["direction"] = self._direction
+        self._session.direction = self._direction
         return self._session.name(
             Message(line.kind, end, tuple(fields), error=error), partial(text_of, data)
         )

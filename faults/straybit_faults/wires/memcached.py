@@ -20,6 +20,7 @@ from straybit_faults.about import ProtocolInfo, WholeMessage
 from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireOperation
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending
+from straybit_faults.wires.grammar import BaseSession
 from straybit_faults.wires.lines import LineKind, Lines
 
 MAX_LOGIN = 512
@@ -54,7 +55,7 @@ _DOWN = (
 )
 
 
-class _Session:
+class _Session(BaseSession):
     """Matches each reply to its command, since the server answers in order."""
 
     def __init__(self) -> None:

@@ -24,6 +24,7 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.bson import fields_in
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
+from straybit_faults.wires.grammar import BaseSession
 
 _DATA = re.compile(
     r"(?:documents|(?:updates|deletes)\.\d+\.[qu]|filter|query|update|pipeline|cursor\.\w+Batch|"
@@ -97,7 +98,7 @@ _FRAMES = Frames(
 )
 
 
-class _Session:
+class _Session(BaseSession):
     """Names replies after their requests, which they refer to by number."""
 
     def __init__(self) -> None:

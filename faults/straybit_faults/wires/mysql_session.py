@@ -11,6 +11,7 @@ from straybit_faults.numbers import Form, read_number, size_of
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected
+from straybit_faults.wires.grammar import BaseSession
 from straybit_faults.wires.sql import (
     MAX_PREPARED,
     abridge,
@@ -58,10 +59,8 @@ class _Statement:
         self.columns: list[tuple[bytes, int]] = []
 
 
-class MysqlSession:
+class MysqlSession(BaseSession):
     """Matches each answer to its command, since the server answers in order."""
-
-    direction = Direction.UP
 
     def __init__(self) -> None:
         self.known: Recent[bytes, _Statement] = Recent(MAX_STATEMENTS)

@@ -17,6 +17,7 @@ from straybit_faults.about import ProtocolInfo, Value, WholeMessage, payload
 from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireOperation
 from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.bounded import Recent
+from straybit_faults.wires.grammar import BaseSession
 from straybit_faults.wires.header_names import header_class
 from straybit_faults.wires.lines import LineKind, Lines
 
@@ -30,7 +31,7 @@ some have no digit, but none is a word in camel case.
 """
 
 
-class _Session:
+class _Session(BaseSession):
     """Names an answer after its request, since its subject is random."""
 
     def __init__(self) -> None:

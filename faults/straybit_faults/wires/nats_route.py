@@ -15,6 +15,7 @@ from collections.abc import Callable
 from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.framed import Part, locate, number
+from straybit_faults.wires.grammar import BaseSession
 from straybit_faults.wires.lines import LineKind, Lines
 
 
@@ -55,7 +56,7 @@ _STORES_MESSAGE = b"\x00\x04"
 _RANDOM_TOKEN = re.compile(r"(?<=\.)(?=\w*[a-z0-9])(?=\w*[A-Z])\w{8,}")
 
 
-class _Session:
+class _Session(BaseSession):
     """Parses the Raft fields of routed messages.
 
     A reply has a random subject, so the session remembers the Raft group of each request.

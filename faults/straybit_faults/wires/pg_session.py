@@ -8,6 +8,7 @@ import msgspec
 
 from straybit_faults.wire import Field, Message
 from straybit_faults.wires.bounded import Pending, Recent
+from straybit_faults.wires.grammar import BaseSession
 from straybit_faults.wires.pg_replication import Replication
 from straybit_faults.wires.pg_values import (
     add_cast_types,
@@ -99,7 +100,7 @@ class _Request(msgspec.Struct, frozen=True):
     """The formats of the result, if a `bind` chose them."""
 
 
-class PostgresSession:
+class PostgresSession(BaseSession):
     """Matches each message to its statement, since the server answers requests in order."""
 
     def __init__(self) -> None:

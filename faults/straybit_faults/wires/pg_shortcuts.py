@@ -16,7 +16,7 @@ from collections.abc import Callable
 from struct import Struct
 from struct import error as StructError  # noqa: N812 - an exception
 
-from straybit_faults.wire import Conversation, Message
+from straybit_faults.wire import BaseParser, Conversation, Message
 from straybit_faults.wires.framed import Framed, FramedParser
 from straybit_faults.wires.pg_session import PostgresSession
 
@@ -177,7 +177,7 @@ class _Backlog:
             data = data[message.size :]
 
 
-class PostgresParser:
+class PostgresParser(BaseParser):
     """Parses one direction; see the module."""
 
     row_kinds = frozenset(_ROW_TYPES)

@@ -12,12 +12,21 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part
+from straybit_faults.wire import (
+    BaseParser,
+    BaseWire,
+    Conversation,
+    Direction,
+    Field,
+    FieldClass,
+    Message,
+    Part,
+)
 
 _PAYLOAD = (Field("payload", 0, None),)
 
 
-class RawParser:
+class RawParser(BaseParser):
     """One direction: the message begins with the first byte and never ends."""
 
     def read(self, data: bytes) -> Message:
@@ -31,7 +40,7 @@ class _Turn:
     speaker: TurnsParser | None = None
 
 
-class TurnsParser:
+class TurnsParser(BaseParser):
     """One direction: a message begins when this side sends after the other side has sent."""
 
     def __init__(self, turn: _Turn) -> None:
@@ -70,7 +79,7 @@ def _data(message: WholeMessage) -> Iterator[Value]:
 
 
 @dataclass(eq=False)
-class RawWire:
+class RawWire(BaseWire):
     """Bytes without a known protocol; there is one kind of message, with one field."""
 
     name: str

@@ -13,11 +13,12 @@ from importlib.metadata import EntryPoint, entry_points
 
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.released import adapt_wire
-from straybit_faults.wire import Wire
+from straybit_faults.wire import BaseWire, Wire
+from straybit_faults.wires.adapters import complete_wire, unwrap
 
 GROUP = "straybit.wires"
 
-_given: dict[str, Wire] = {}
+_given: dict[str, BaseWire] = {}
 _places: dict[str, str] = {}
 
 
@@ -45,7 +46,7 @@ def add_wire(where: str) -> Wire:
     _given[wire.name] = wire
     _places[wire.name] = where
     find_wire.cache_clear()
-    return wire
+    return unwrap(wire)
 
 
 def added_wires() -> tuple[str, ...]:
@@ -54,8 +55,8 @@ def added_wires() -> tuple[str, ...]:
 
 
 @cache
-def find_wire(name: str) -> Wire:
-    """Return the wire called `name`. Raises UnknownWireError."""
+def find_wire(name: str) -> BaseWire:
+    """Return the wire called `name`, with all optional members. Raises UnknownWireError."""
     if name in _given:
         return _given[name]
     entry = _installed().get(name)
@@ -67,7 +68,7 @@ def find_wire(name: str) -> Wire:
     return _load(entry)
 
 
-def load_wires() -> Iterator[tuple[str, Wire]]:
+def load_wires() -> Iterator[tuple[str, BaseWire]]:
     """Yield every wire with its name, except those that cannot be loaded."""
     for name in wire_names():
         with suppress(UnknownWireError):
@@ -94,10 +95,10 @@ def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
     The longest match wins, because one protocol may be built on another.
     A wire that cannot be loaded is skipped.
     """
-    for attribute, start in (("greeting", greeting), ("opening", opening)):
+    for is_greeting, start in ((True, greeting), (False, opening)):
         lengths = {}
         for name, wire in load_wires() if start else ():
-            pattern = getattr(wire, attribute, b"")
+            pattern = wire.greeting if is_greeting else wire.opening
             if pattern and (match := re.match(pattern, start, re.DOTALL)):
                 lengths[name] = match.end()
         if lengths:
@@ -105,11 +106,12 @@ def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
     return None
 
 
-def _load(entry: EntryPoint) -> Wire:
+def _load(entry: EntryPoint) -> BaseWire:
     try:
         wire: Wire = adapt_wire(entry.load())
-        for attribute in ("opening", "greeting"):
-            re.compile(getattr(wire, attribute, b""))
+        completed = complete_wire(wire)
+        re.compile(completed.opening)
+        re.compile(completed.greeting)
     except Exception as error:
         advice = "" if entry.dist else "; give MODULE:ATTR"
         raise UnknownWireError(f"wire {entry.value!r} cannot be loaded: {error}{advice}") from error
@@ -118,4 +120,4 @@ def _load(entry: EntryPoint) -> Wire:
         raise UnknownWireError(
             f"wire {entry.value!r} cannot be loaded: a wire needs {', '.join(missing)}"
         )
-    return wire
+    return completed

@@ -20,12 +20,20 @@ so a large last value is not held back.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
-from typing import ClassVar
+from collections.abc import Callable, Iterator, Mapping
 
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.operation import ServerRole
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
+from straybit_faults.wire import (
+    BaseParser,
+    BaseWire,
+    Conversation,
+    Direction,
+    Field,
+    FieldClass,
+    Message,
+    Part,
+)
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.resp_operations import resp_operation, resp_part, resp_transaction
 from straybit_faults.wires.resp_skimming import (
@@ -81,7 +89,7 @@ class _Commands(Pending[str | list[bytes]]):
         """The reason why the server's side cannot be read; empty if it can."""
 
 
-class RespParser:
+class RespParser(BaseParser):
     """Parses one direction; see the module."""
 
     def __init__(self, commands: _Commands, kind: str) -> None:
@@ -467,11 +475,11 @@ _ABOUT = ProtocolInfo(
 )
 
 
-class RespWire(Wire):
+class RespWire(BaseWire):
     """Redis' protocol."""
 
     name = "resp"
-    kinds: ClassVar = {
+    kinds: Mapping[str, Direction | None] = {
         "command": Direction.UP,
         **dict.fromkeys(("reply", "push", "snapshot", "replicated"), Direction.DOWN),
     }

@@ -6,10 +6,17 @@ fields of entries, digest rows and requested owners are named `OWNER.field`.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import ClassVar
+from collections.abc import Iterator, Mapping
 
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message
+from straybit_faults.wire import (
+    BaseParser,
+    BaseWire,
+    Conversation,
+    Direction,
+    Field,
+    FieldClass,
+    Message,
+)
 from straybit_nodes.gossip.codec import implied_length, reseal
 from straybit_nodes.gossip.layout import (
     BODIES,
@@ -25,7 +32,7 @@ from straybit_nodes.gossip.layout import (
 _HEADER = HEADER.packed
 
 
-class _Parser:
+class _Parser(BaseParser):
     """Parses either direction; a frame is recognised when it is complete."""
 
     def read(self, data: bytes) -> Message | int:
@@ -48,11 +55,11 @@ class _Parser:
         return Message(body.kind, size, _layout(data, body), None, _name(sender))
 
 
-class GossipWire:
+class GossipWire(BaseWire):
     """The wire for the entry point; it has no state."""
 
     name = "gossip"
-    kinds: ClassVar[dict[str, Direction | None]] = {body.kind: body.way for body in BODIES.values()}
+    kinds: Mapping[str, Direction | None] = {body.kind: body.way for body in BODIES.values()}
     identity = None
     opening = MAGIC + bytes([PROTOCOL])
     has_short_connections = True

@@ -11,14 +11,13 @@ on another connection, or before straybit attached, so it would not be known in 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from typing import ClassVar
+from collections.abc import Iterator, Mapping
 
 import msgspec
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, payload
 from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireOperation
-from straybit_faults.wire import Conversation, Direction, FieldClass, Wire
+from straybit_faults.wire import BaseWire, Conversation, Direction, FieldClass
 from straybit_faults.wires.kafka.apis import API_NAMES
 from straybit_faults.wires.kafka.parsers import (
     MAX_READ,
@@ -111,11 +110,11 @@ def _advertised(message: WholeMessage) -> Iterator[tuple[str, int]]:
             yield host.decode(errors="replace"), int.from_bytes(message.content_of(field.name))
 
 
-class KafkaWire(Wire):
+class KafkaWire(BaseWire):
     """Kafka."""
 
     name = "kafka"
-    kinds: ClassVar = {
+    kinds: Mapping[str, Direction | None] = {
         **dict.fromkeys(("produce", "fetch", "commit", "request"), Direction.UP),
         **dict.fromkeys(("ack", "delivery", "empty", "committed", "reply"), Direction.DOWN),
     }

@@ -10,7 +10,7 @@ import struct
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wire import BaseParser, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.kafka.apis import API_NAMES
 from straybit_faults.wires.kafka.bodies import REPLIES, REQUESTS, KafkaBody, KafkaLayout
@@ -50,7 +50,7 @@ class KafkaSession:
         """Whether SASL's messages come without a header, as after version 0 of its handshake."""
 
 
-class KafkaRequests:
+class KafkaRequests(BaseParser):
     """Reads what a client sends."""
 
     def __init__(self, session: KafkaSession) -> None:
@@ -84,7 +84,7 @@ class KafkaRequests:
         return Message(kind, size, tuple(body.fields), identity)
 
 
-class KafkaReplies:
+class KafkaReplies(BaseParser):
     """Reads what a broker sends."""
 
     def __init__(self, session: KafkaSession) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from straybit_faults.about import ProtocolInfo
-from straybit_faults.wire import Conversation, Direction
+from straybit_faults.wire import BaseWire, Conversation, Direction
 from straybit_faults.wires.memberlist.contents import find_values
 from straybit_faults.wires.memberlist.dskit import reseal_framed_packet
 from straybit_faults.wires.memberlist.packets import PacketParser, is_packet, reseal_packet
@@ -18,7 +18,7 @@ from straybit_faults.wires.memberlist.schema import FIELDS, Declaration
 from straybit_faults.wires.memberlist.streams import OPENING, StreamParser
 
 
-class MemberlistWire:
+class MemberlistWire(BaseWire):
     """See Wire."""
 
     name = "memberlist"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import zlib
 
-from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wire import BaseParser, Field, FieldClass, Message
 from straybit_faults.wires import lzw
 from straybit_faults.wires.memberlist.bodies import BareMessage, read_packet_body
 from straybit_faults.wires.memberlist.cursor import Cursor
@@ -21,7 +21,7 @@ MAX_UNPACKED_SIZE = 262_144
 """Size limit of the content of a compressed packet. Over UDP, 1,400 bytes are usual."""
 
 
-class PacketParser:
+class PacketParser(BaseParser):
     """One direction of a UDP link; each call receives exactly one datagram."""
 
     def read(self, data: bytes) -> Message:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from straybit_faults.wire import Direction, Field, FieldClass, Message
+from straybit_faults.wire import BaseParser, Direction, Field, FieldClass, Message
 from straybit_faults.wires import lzw
 from straybit_faults.wires.memberlist import dskit
 from straybit_faults.wires.memberlist.bodies import BareMessage, read_head, read_stream_body
@@ -42,7 +42,7 @@ OPENING = b"|".join(
 """The first bytes that a caller sends."""
 
 
-class StreamParser:
+class StreamParser(BaseParser):
     """One direction of a TCP connection."""
 
     def __init__(self, direction: Direction) -> None:

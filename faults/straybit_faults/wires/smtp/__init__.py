@@ -7,8 +7,7 @@ A reply has the identity of its command. After STARTTLS, messages are those of t
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import ClassVar
+from collections.abc import Iterator, Mapping
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, payload
 from straybit_faults.operation import (
@@ -19,7 +18,7 @@ from straybit_faults.operation import (
     WireOperation,
 )
 from straybit_faults.values.leaf import LARGEST
-from straybit_faults.wire import Conversation, Direction, FieldClass, Wire
+from straybit_faults.wire import BaseWire, Conversation, Direction, FieldClass
 from straybit_faults.wires import tls
 from straybit_faults.wires.smtp.effects import AcceptedMails
 from straybit_faults.wires.smtp.mime import mail_values
@@ -72,11 +71,11 @@ def _part(message: WholeMessage) -> CallPart:
     return CallPart(ends_reply=True)
 
 
-class SmtpWire(Wire):
+class SmtpWire(BaseWire):
     """SMTP."""
 
     name = "smtp"
-    kinds: ClassVar = {
+    kinds: Mapping[str, Direction | None] = {
         "command": Direction.UP,
         "mail": Direction.UP,
         "reply": Direction.DOWN,

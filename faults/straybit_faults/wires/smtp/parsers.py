@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from straybit_faults.wire import Field, FieldClass, Message, Part
+from straybit_faults.wire import BaseParser, Field, FieldClass, Message, Part
 from straybit_faults.wires import tls
 from straybit_faults.wires.bounded import Pending
 
@@ -38,7 +38,7 @@ class SmtpSession:
         """Whether the client has sent DATA, and the server has not refused it."""
 
 
-class SmtpCommands:
+class SmtpCommands(BaseParser):
     """Reads what a client sends."""
 
     def __init__(self, session: SmtpSession) -> None:
@@ -120,7 +120,7 @@ class SmtpCommands:
         return Part(size, "content", 0, size) if size else len(data) + 1
 
 
-class SmtpReplies:
+class SmtpReplies(BaseParser):
     """Reads what a server sends."""
 
     def __init__(self, session: SmtpSession) -> None:

@@ -264,7 +264,7 @@ class _Connection(msgspec.Struct):
         """Start over if the client's first bytes show the protocol, as they do for the proxy."""
         greeting, self.greeting = self.greeting, []
         name = self._recognise(opening, b"".join(event.data for event in greeting))
-        expects_greeting = name is not None and bool(getattr(find_wire(name), "greeting", b""))
+        expects_greeting = name is not None and bool(find_wire(name).greeting)
         if expects_greeting:
             self.wire, self.turns, self.streams = name, 0, {}
             for event in greeting:
@@ -552,5 +552,4 @@ def _looks_like_setup(message: CapturedMessage) -> bool:
 
 @cache
 def _setup_names(wire: str) -> frozenset[str]:
-    setup: frozenset[str] = getattr(find_wire(wire), "setup", frozenset())
-    return frozenset(name.upper() for name in setup)
+    return frozenset(name.upper() for name in find_wire(wire).setup)
