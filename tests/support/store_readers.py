@@ -3,14 +3,14 @@
 from contextlib import closing, nullcontext
 
 from straybit.engine.state.stores.access import StoreAccess
-from straybit.engine.state.stores.logins import ServiceSettings
+from straybit.stores.references import LoginSource
 
 
 def reading(reader_class, address, *logins, environment=None, **settings):
     """Return a reader for a `with` block. With `environment`, the server has its own container."""
     if environment is not None:
         secrets = {"/run/secrets/password": "only for this test\n"}
-        container = ServiceSettings(environment, read_file=secrets.__getitem__)
+        container = LoginSource(environment, read_file=secrets.__getitem__)
         settings |= {"settings": container, "is_shared": False}
     access = StoreAccess(name="db", reach=lambda: nullcontext(address), logins=logins, **settings)
     return closing(reader_class(access))

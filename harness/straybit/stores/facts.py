@@ -126,7 +126,10 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     node has any of them. Without its password or token, the whole login is left out.
     In these and in `s3_keys`, `CONFIG` stands for each path that `config` finds in a command line.
     A login with `ACCOUNT` is tried for each name that the pattern `accounts` finds in those files.
-    Its port is the variable `port`, or else in the first of the container's `port_variables`.
+    The readers of an application's data use the same logins and keys.
+    `init` skips a login with `only_for = "readers"`. The readers also try each password that
+    the pattern `literal_passwords` captures in the command, the variables or those files.
+    The driver's port is the variable `port`, or else in the first of the `port_variables`.
     If the pattern `listeners` finds a list of `NAME://HOST:PORT` in those files, each is tried.
     `variables` are patterns for the command line, whose named groups replace the `defaults`.
     `client` becomes the first of the `clients` with which the command `login` succeeds.
@@ -155,6 +158,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     logins: tuple[dict[str, str | tuple[str, ...]], ...] = ()
     config: str = ""
     accounts: str = ""
+    literal_passwords: str = ""
     listeners: str = ""
     port_variables: tuple[str, ...] = ()
     variables: tuple[str, ...] = ()

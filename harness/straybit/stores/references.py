@@ -11,7 +11,8 @@ import re
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import cache
 from string import Template
 
 from straybit.quoting.patterns import MASK
@@ -42,7 +43,7 @@ class UnresolvedError(LookupError):
 class LoginSource:
     """What one container has. `read_file` returns nothing if a file is missing."""
 
-    environment: Mapping[str, str]
+    environment: Mapping[str, str] = field(default_factory=dict)
     command: Sequence[str] = ()
     read_file: Callable[[str], str] = lambda _: ""
 
@@ -56,6 +57,27 @@ class LoginSource:
         path, _, setting = place.partition(":")
         content = self.read_file(path)
         return find_setting(content, setting) if setting else content.rstrip("\n") or None
+
+    def lenient(self) -> LoginSource:
+        """Return a copy that also accepts the spellings that only some programs do.
+
+        Each variable also has its name in upper case, `NAME__FILE` counts as `NAME_FILE`,
+        and a file may end with CRLF.
+        """
+        aliases = {
+            re.sub("__FILE$", "_FILE", name.upper()): value
+            for name, value in self.environment.items()
+        }
+
+        @cache
+        def read_file(path: str) -> str:
+            return self.read_file(path).rstrip("\r\n")
+
+        return LoginSource({**aliases, **self.environment}, self.command, read_file)
+
+    def first_variable(self, *names: str) -> str:
+        """Return the value of the first of these variables that has one, or else nothing."""
+        return next(filter(None, map(self._variable, names)), "")
 
     def _variable(self, name: str) -> str | None:
         value = self.environment.get(name)

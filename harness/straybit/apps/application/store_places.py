@@ -19,8 +19,9 @@ from straybit.backends.containers.route import HOST
 from straybit.chaos.errors import TargetError
 from straybit.engine.state.rows import StoreError
 from straybit.engine.state.stores.access import StoreAccess
-from straybit.engine.state.stores.logins import ServiceSettings, StoreLogin, login_in, logins_for
+from straybit.engine.state.stores.logins import StoreLogin, login_in, logins_for
 from straybit.engine.state.stores.sqlite_image import UnsettledError
+from straybit.stores.references import LoginSource
 from straybit.target import Address
 from straybit.targets.compose.containers.services import ComposeServices
 
@@ -54,7 +55,7 @@ class LocalPlaces:
         """See StorePlaces."""
         server = self._servers[name, port]
         environment = {**os.environ, server.variable: server.setting}
-        client = ServiceSettings(environment, read_file=partial(_read_text, self, name))
+        client = LoginSource(environment, read_file=partial(_read_text, self, name))
         return StoreAccess(
             name=name,
             reach=lambda: nullcontext(server.address),
@@ -146,9 +147,9 @@ class ContainerPlaces:
     def close(self) -> None:
         """See StorePlaces. The tunnels end with the services' routes."""
 
-    def _settings(self, name: str) -> ServiceSettings:
+    def _settings(self, name: str) -> LoginSource:
         config = self._services.inspect(name).config
-        return ServiceSettings(config.environment, config.command, partial(_read_text, self, name))
+        return LoginSource(config.environment, config.command, partial(_read_text, self, name))
 
     def _fetch(self, name: str, path: str) -> tuple[str, bytearray]:
         """Return the real path of a file, and its content."""

@@ -14,8 +14,9 @@ from straybit.apps.application.session import open_session
 from straybit.apps.application.state import open_state
 from straybit.backends.clock import LIVE
 from straybit.engine.state.rows import StoreError
-from straybit.engine.state.stores.logins import ServiceSettings, StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin
 from straybit.engine.state.stores.redis import RedisReader
+from straybit.stores.references import LoginSource
 from straybit.targets.compose.description.hints import Hints
 
 PASSWORD = "only for this test"
@@ -93,10 +94,10 @@ def test_nothing_is_lost_with_a_connection(reader, client, kind):
 @pytest.mark.parametrize(
     "settings",
     [
-        ServiceSettings({"REDIS_PASSWORD_FILE": "/secret"}, read_file=lambda _: f"{PASSWORD}\n"),
-        ServiceSettings(command=("redis-server", "--requirepass", PASSWORD)),
-        ServiceSettings(command=("sh", "-c", f"redis-server --requirepass '{PASSWORD}'")),
-        ServiceSettings({}, ("/etc/redis.conf",), lambda _: f'port 1\nrequirepass "{PASSWORD}"'),
+        LoginSource({"REDIS_PASSWORD_FILE": "/secret"}, read_file=lambda _: f"{PASSWORD}\n"),
+        LoginSource(command=("redis-server", "--requirepass", PASSWORD)),
+        LoginSource(command=("sh", "-c", f"redis-server --requirepass '{PASSWORD}'")),
+        LoginSource({}, ("/etc/redis.conf",), lambda _: f'port 1\nrequirepass "{PASSWORD}"'),
     ],
 )
 def test_the_password_of_the_container_is_used(address, client, settings):

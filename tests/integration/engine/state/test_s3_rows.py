@@ -8,8 +8,9 @@ import servers
 
 from straybit.engine.state.rows import StoreError
 from straybit.engine.state.stores.access import StoreAccess
-from straybit.engine.state.stores.logins import ServiceSettings, StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin
 from straybit.engine.state.stores.s3 import S3Reader
+from straybit.stores.references import LoginSource
 from straybit_faults.about import WholeMessage
 from straybit_faults.wire import Direction
 
@@ -27,7 +28,7 @@ def open_reader(server, bucket):
         name="files",
         reach=lambda: nullcontext(server),
         requests=[upload],
-        clients=[ServiceSettings(SETTINGS)],
+        clients=[LoginSource(SETTINGS)],
     )
     return S3Reader(access)
 

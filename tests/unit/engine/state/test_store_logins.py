@@ -2,13 +2,14 @@
 
 import pytest
 
-from straybit.engine.state.stores.logins import ServiceSettings, StoreLogin, logins_for
+from straybit.engine.state.stores.logins import StoreLogin, logins_for
+from straybit.stores.references import LoginSource
 
 FILES = {"/password": "p@ss\n", "/url": "mysql://ann:p%40ss@db/shop\n"}
 
 
 def logins(environment):
-    return list(logins_for({"db"}, ServiceSettings(environment, read_file=FILES.__getitem__)))
+    return list(logins_for({"db"}, LoginSource(environment, read_file=FILES.__getitem__)))
 
 
 @pytest.mark.parametrize(

@@ -11,15 +11,16 @@ from tenacity import Retrying, retry_if_exception_type, stop_after_delay, wait_e
 
 from straybit.backends import clean_up_on_error
 from straybit.engine.state.rows import RowChange, StoreError
-from straybit.engine.state.stores.logins import ServiceSettings, StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin
 from straybit.engine.state.stores.mirror import RowMirror, TableScan
 from straybit.quoting import gate
+from straybit.stores.references import LoginSource
 from straybit_faults.about import WholeMessage
 
 REPLY_TIMEOUT_S = 60
 RETRY_S = 10.0
 """How long a read is retried, for example while a table is locked or the server restarts."""
-MAX_LOGINS = 8
+MAX_LOGINS = 16
 MAX_REASON_LENGTH = 200
 
 
@@ -38,9 +39,9 @@ class StoreAccess:
     name: str
     reach: Callable[[], AbstractContextManager[tuple[str, int]]]
     requests: Sequence[WholeMessage] = field(default=(), repr=False)
-    settings: ServiceSettings = field(default_factory=ServiceSettings)
+    settings: LoginSource = field(default_factory=LoginSource)
     logins: Sequence[StoreLogin] = ()
-    clients: Sequence[ServiceSettings] = ()
+    clients: Sequence[LoginSource] = ()
     is_shared: bool = True
     is_excluded: Callable[[str], bool] = lambda _: False
     exec_words: Sequence[str] = ()
@@ -52,7 +53,7 @@ class ServerReader(ABC):
     errors: tuple[type[Exception], ...]
     """What the driver raises."""
     login_variables: str
-    """The variables of the store's container from which a login is taken."""
+    """The variables that an error suggests. The store's facts have all that are read."""
 
     def __init__(self, access: StoreAccess) -> None:
         self.access = access

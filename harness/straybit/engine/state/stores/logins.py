@@ -1,11 +1,15 @@
-"""Find the logins that an application or a store was given. This module does no I/O."""
+"""Find the logins that an application or a store was given."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from urllib.parse import parse_qsl, unquote
+
+from straybit.stores.catalog import facts_for
+from straybit.stores.logins import resolve_logins
+from straybit.stores.references import LoginSource
 
 _URL = re.compile(
     r"(?:[\w+:.-]+://|(?=.*@tcp\())"  # Go's driver for MySQL has no scheme
@@ -32,45 +36,44 @@ class StoreLogin:
     source: str = ""
 
 
-@dataclass(frozen=True)
-class ServiceSettings:
-    """The variables and the command of a service. `read_file` returns "" for a missing file."""
+def server_logins(
+    kind: str, server: LoginSource, *, default_user: str = ""
+) -> Iterator[StoreLogin]:
+    """Yield the logins that a store's facts find in its container.
 
-    environment: Mapping[str, str] = field(default_factory=dict, repr=False)
-    command: tuple[str, ...] = field(default=(), repr=False)
-    read_file: Callable[[str], str] = lambda _: ""
-
-    def get(self, *names: str) -> str:
-        """Return the first of these variables that is set, directly or by `NAME_FILE`."""
-        variables = {name.upper(): value for name, value in self.environment.items()}
-        for name in map(str.upper, names):
-            if value := variables.get(name):
-                return value
-            if path := variables.get(f"{name}_FILE") or variables.get(f"{name}__FILE"):
-                return self.read_file(path).rstrip("\r\n")
-        return ""
+    The one with neither a user nor a password is left out: each reader has its own place for that.
+    """
+    for values in resolve_logins(facts_for(kind), server):
+        user, password = values.get("user", ""), values.get("password", "")
+        if user or password:
+            yield StoreLogin(user or default_user, password, source=values.get("auth_source", ""))
 
 
-def logins_for(hosts: Collection[str], client: ServiceSettings) -> Iterator[StoreLogin]:
+def client_variable(client: LoginSource, *names: str) -> str:
+    """Return the first of these variables that has a value, whatever the case of its name."""
+    return client.lenient().first_variable(*map(str.upper, names))
+
+
+def logins_for(hosts: Collection[str], client: LoginSource) -> Iterator[StoreLogin]:
     """Yield the logins that a client has for a server with these names, and for no other."""
     for name in client.environment:
         plain_name = re.sub("_+FILE$", "", name)
         variable = plain_name if _HOST_SUFFIX.search(plain_name) else name
-        parts = _parse_address(client.get(variable))
+        parts = _parse_address(client_variable(client, variable))
         if _first(parts, ("host", "server")) in hosts:
             yield login_in(variable, client)
 
 
-def login_in(variable: str, client: ServiceSettings) -> StoreLogin:
+def login_in(variable: str, client: LoginSource) -> StoreLogin:
     """Return the login in an address, or beside it: DB_USER and DB_PASSWORD go with DB_HOST."""
-    parts = _parse_address(client.get(variable))
+    parts = _parse_address(client_variable(client, variable))
     prefix = _HOST_SUFFIX.sub("", variable)
     if prefix == variable:  # as in REDMINE_DB_POSTGRES
         prefix = variable[: variable.rfind("_") + 1]
 
     def find(keys: Collection[str]) -> str:
         siblings = [prefix + key for key in keys] if prefix else []
-        return _first(parts, keys) or client.get(*siblings)
+        return _first(parts, keys) or client_variable(client, *siblings)
 
     source = parts.get("authsource", "")
     return StoreLogin(find(_USER_KEYS), find(_PASSWORD_KEYS), find(_DATABASE_KEYS), source)

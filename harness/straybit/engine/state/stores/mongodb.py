@@ -22,7 +22,7 @@ from pymongo.errors import OperationFailure, PyMongoError
 from straybit.engine.state.rows import StoredRow
 from straybit.engine.state.stores.access import REPLY_TIMEOUT_S, ServerReader, StoreAccess
 from straybit.engine.state.stores.cells import cells_of, key_of
-from straybit.engine.state.stores.logins import StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin, server_logins
 from straybit.engine.state.stores.mirror import TableScan, chunk_of
 
 CHUNK_DOCUMENTS = 2_000
@@ -52,13 +52,8 @@ class MongodbReader(ServerReader):
         super().__init__(access)
 
     def find_logins(self) -> Iterator[StoreLogin]:
-        """See ServerReader. Names with MONGODB_ROOT are Bitnami's."""
-        get = self.access.settings.get
-        for prefix in ("MONGO_INITDB_ROOT", "MONGODB_INITDB_ROOT", "MONGODB_ROOT"):
-            if password := get(f"{prefix}_PASSWORD"):
-                yield StoreLogin(get(f"{prefix}_USERNAME", f"{prefix}_USER") or "root", password)
-        if user := get("MONGODB_USERNAME"):
-            yield StoreLogin(user, get("MONGODB_PASSWORD"), get("MONGODB_DATABASE"))
+        """See ServerReader."""
+        yield from server_logins("mongodb", self.access.settings, default_user="root")
         yield from (login for login in self.access.logins if login.user)
         yield StoreLogin()
 

@@ -11,7 +11,7 @@ from pymysql.constants import CLIENT
 from pymysql.cursors import SSCursor
 
 from straybit.engine.state.stores.access import REPLY_TIMEOUT_S, ServerReader, StoreAccess
-from straybit.engine.state.stores.logins import StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin, server_logins
 from straybit.engine.state.stores.mirror import TableScan
 from straybit.engine.state.stores.mysql_program import MysqlProgram
 from straybit.engine.state.stores.mysql_tables import MysqlSession, MysqlTables
@@ -41,12 +41,7 @@ class MysqlReader(ServerReader):
 
     def find_logins(self) -> Iterator[StoreLogin]:
         """See ServerReader."""
-        get = self.access.settings.get
-        password = get("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD")
-        if password:
-            yield StoreLogin(get("MARIADB_ROOT_USER", "MYSQL_ROOT_USER") or "root", password)
-        if user := get("MARIADB_USER", "MYSQL_USER"):
-            yield StoreLogin(user, get("MARIADB_PASSWORD", "MYSQL_PASSWORD"))
+        yield from server_logins("mysql", self.access.settings, default_user="root")
         for login in self.access.logins:
             users = [login.user] if login.user else [seen.user for seen in self._seen]
             for user in filter(None, users):

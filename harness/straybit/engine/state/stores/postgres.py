@@ -11,7 +11,7 @@ from pg8000.native import Connection
 
 from straybit.engine.state.rows import RowChange
 from straybit.engine.state.stores.access import REPLY_TIMEOUT_S, ServerReader, StoreAccess
-from straybit.engine.state.stores.logins import StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin, server_logins
 from straybit.engine.state.stores.mirror import TableScan
 from straybit.engine.state.stores.postgres_tables import PostgresTables
 
@@ -45,13 +45,10 @@ class PostgresReader(ServerReader):
         threading.Thread(target=self._yield_databases, name="straybit-store", daemon=True).start()
 
     def find_logins(self) -> Iterator[StoreLogin]:
-        """See ServerReader. Names with POSTGRESQL are those of Bitnami and Red Hat."""
-        get = self.access.settings.get
-        if password := get("POSTGRESQL_POSTGRES_PASSWORD", "POSTGRESQL_ADMIN_PASSWORD"):
-            yield StoreLogin("postgres", password)
+        """See ServerReader."""
         if not self.access.is_shared:
-            user = get("POSTGRES_USER", "POSTGRESQL_USERNAME", "POSTGRESQL_USER") or "postgres"
-            yield StoreLogin(user, get("POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"))
+            yield from server_logins("postgres", self.access.settings, default_user="postgres")
+            yield StoreLogin("postgres")
         for login in [*self.access.logins, *self._seen]:
             users = [login.user] if login.user else [seen.user for seen in self._seen]
             for user in users:

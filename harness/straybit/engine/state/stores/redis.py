@@ -21,9 +21,8 @@ import msgpack
 from redis import Connection, RedisError, ResponseError
 
 from straybit.engine.state.stores.access import REPLY_TIMEOUT_S, ServerReader, StoreAccess
-from straybit.engine.state.stores.logins import StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin, server_logins
 from straybit.engine.state.stores.mirror import TableChunk, TableScan, chunk_of, join_records
-from straybit.engine.state.stores.redis_logins import databases_in_use, redis_logins
 from straybit.engine.state.stores.redis_rows import key_in, rows_of_key, table_of
 
 CHUNKS = 1024
@@ -65,7 +64,7 @@ class RedisReader(ServerReader):
     login_variables = "REDIS_PASSWORD"
 
     def __init__(self, access: StoreAccess) -> None:
-        self._databases = databases_in_use(access)
+        self._databases = _databases_in_use(access)
         self._client: Any = None
         self._listener: Any = None
         self._is_tracking = False
@@ -74,7 +73,11 @@ class RedisReader(ServerReader):
 
     def find_logins(self) -> Iterable[StoreLogin]:
         """See ServerReader."""
-        return redis_logins(self.access)
+        yield from server_logins("redis", self.access.settings)
+        yield from _logins_in_traffic(self.access)
+        for login in self.access.logins:
+            yield StoreLogin(login.user, login.password)
+        yield StoreLogin()
 
     def scan(self) -> Iterator[TableScan]:
         """See ServerReader."""
@@ -212,3 +215,29 @@ def _by_chunk(keys: Iterable[bytes]) -> dict[int, list[bytes]]:
 
 def _chunk(number: int, records: Iterable[bytes]) -> TableChunk:
     return chunk_of(number, join_records(sorted(filter(None, records))))
+
+
+def _logins_in_traffic(access: StoreAccess) -> Iterator[StoreLogin]:
+    for words in _arguments(access, "AUTH"):
+        if words:
+            yield StoreLogin(words[0] if len(words) > 1 else "", words[-1])
+    for words in _arguments(access, "HELLO"):
+        for option, user, password in zip(words, words[1:], words[2:], strict=False):
+            if option.upper() == "AUTH":
+                yield StoreLogin(user, password)
+
+
+def _databases_in_use(access: StoreAccess) -> set[int]:
+    """Return the numbers of the databases that the application selects, or has in its settings."""
+    numbers = [login.database or "0" for login in access.logins]
+    for words in _arguments(access, "SELECT"):
+        numbers += words
+    return {int(number) for number in numbers if number.isdecimal()} or {0}
+
+
+def _arguments(access: StoreAccess, command: str) -> Iterator[list[str]]:
+    """Yield the arguments of each request with this command."""
+    for request in access.requests:
+        if request.identity.partition(" ")[0].upper() == command:
+            # The count comes first, and then the length and the text of each word.
+            yield request.data.decode(errors="replace").split("\r\n")[4::2]

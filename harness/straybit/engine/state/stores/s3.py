@@ -19,8 +19,11 @@ from botocore.parsers import ResponseParserError
 
 from straybit.engine.state.rows import StoredRow
 from straybit.engine.state.stores.access import REPLY_TIMEOUT_S, ServerReader, StoreAccess
-from straybit.engine.state.stores.logins import ServiceSettings, StoreLogin
+from straybit.engine.state.stores.logins import StoreLogin, client_variable
 from straybit.engine.state.stores.mirror import TableScan, chunk_of, join_records
+from straybit.stores.catalog import known_stores
+from straybit.stores.logins import resolve_s3_keys
+from straybit.stores.references import LoginSource
 from straybit_faults.proxy.address import format_address
 
 if TYPE_CHECKING:
@@ -52,13 +55,19 @@ class S3Reader(ServerReader):
         super().__init__(access)
 
     def find_logins(self) -> Iterable[StoreLogin]:
-        """Yield the keys with which the application has signed requests, and then no login."""
+        """Yield the keys with which the application has signed requests, and no login."""
         yield from (login for login in self.access.logins if login.user in self._regions)
         for settings in (*self.access.clients, self.access.settings):
             for name, value in settings.environment.items():
                 if value in self._regions and (secret := _secret_beside(name, settings)):
                     yield StoreLogin(value, secret)
         yield StoreLogin()
+        if self.access.is_shared:
+            return
+        for store in known_stores():
+            for key, secret in resolve_s3_keys(store, self.access.settings):
+                if key in self._regions:  # another account may see other buckets
+                    yield StoreLogin(key, secret)
 
     def scan(self) -> Iterator[TableScan]:
         """See ServerReader."""
@@ -118,7 +127,7 @@ def _decode(bucket: str, record: bytes) -> list[StoredRow]:
     return [StoredRow(bucket, cells["key"], cells)]
 
 
-def _secret_beside(key_variable: str, settings: ServiceSettings) -> str:
+def _secret_beside(key_variable: str, settings: LoginSource) -> str:
     """Return the secret whose variable has the longest prefix in common with the key's."""
 
     def shared_length(name: str) -> int:
@@ -126,4 +135,6 @@ def _secret_beside(key_variable: str, settings: ServiceSettings) -> str:
 
     names = filter(_SECRET_NAME.search, settings.environment)
     nearest = max(names, key=shared_length, default="")
-    return settings.get(nearest.removesuffix("_FILE")) if shared_length(nearest) else ""
+    return (
+        client_variable(settings, nearest.removesuffix("_FILE")) if shared_length(nearest) else ""
+    )
