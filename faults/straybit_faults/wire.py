@@ -27,8 +27,6 @@ from straybit_faults.numbers import Form
 
 __all__ = [
     "GUARD_CLASSES",
-    "BaseParser",
-    "BaseWire",
     "Conversation",
     "Direction",
     "Field",

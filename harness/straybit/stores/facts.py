@@ -127,7 +127,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     In these and in `s3_keys`, `CONFIG` stands for each path that `config` finds in a command line.
     A login with `ACCOUNT` is tried for each name that the pattern `accounts` finds in those files.
     The readers of an application's data use the same logins and keys.
-    `init` skips a login with `only_for = "readers"`. The readers also try each password that
+    They need no reference for a description, and so also try each password that
     the pattern `literal_passwords` captures in the command, the variables or those files.
     The driver's port is the variable `port`, or else in the first of the `port_variables`.
     If the pattern `listeners` finds a list of `NAME://HOST:PORT` in those files, each is tried.

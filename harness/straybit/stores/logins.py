@@ -16,7 +16,6 @@ from straybit.stores.settings import SECRETS
 
 _CONFIG = "file:CONFIG"
 _ACCOUNT = "ACCOUNT"
-_ONLY_FOR = "only_for"
 MAX_ACCOUNTS = 4
 
 _Login = Mapping[str, str | Sequence[str]]
@@ -44,22 +43,15 @@ def with_configs(text: str, configs: Sequence[str]) -> list[str]:
 
 
 def find_logins(
-    store: KnownStore,
-    sources: Sequence[LoginSource],
-    configs: Sequence[str],
-    *,
-    for_reader: bool = False,
+    store: KnownStore, sources: Sequence[LoginSource], configs: Sequence[str]
 ) -> list[dict[str, str]]:
     """Return the settings to try, in the order of the store's facts. The last are no settings."""
     logins: list[dict[str, str]] = []
     names = [name for source in sources for name in search_configs(store.accounts, source, configs)]
     accounts = list(dict.fromkeys(names))[:MAX_ACCOUNTS]
     for login in _with_accounts([*store.logins, {}], accounts):
-        places = dict(login)
-        if places.pop(_ONLY_FOR, "") == "readers" and not for_reader:
-            continue
         choices = {
-            key: list(existing_places(texts, sources, configs)) for key, texts in places.items()
+            key: list(existing_places(texts, sources, configs)) for key, texts in login.items()
         }
         logins += [settings for settings in _combine(choices) if settings not in logins]
     return logins
@@ -69,7 +61,7 @@ def resolve_logins(store: KnownStore, container: LoginSource) -> Iterator[dict[s
     """Yield the values of each login that a reader may try, in the order of the store's facts."""
     source = container.lenient()
     configs = configs_in(" ".join(source.command), store)
-    for login in find_logins(store, [source], configs, for_reader=True):
+    for login in find_logins(store, [source], configs):
         yield {key: resolve(text, [source]) for key, text in login.items()}
     for password in _literal_passwords(store.literal_passwords, source, configs):
         yield {"password": password}

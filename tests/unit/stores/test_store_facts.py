@@ -74,8 +74,7 @@ def test_every_command_is_a_valid_script(store):
 def test_every_login_suits_its_driver(store):
     """A store that keeps data has a driver, or speaks S3."""
     for choices in store.logins:
-        assert choices.get("only_for") in (None, "readers")
-        login = dict.fromkeys(choices.keys() - {"only_for"}, "$NAME")
+        login = dict.fromkeys(choices, "$NAME")
         assert (
             parse_store("store", {"kind": store.kind, "tls": True, **login}).texts().items()
             >= login.items()

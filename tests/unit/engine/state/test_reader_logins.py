@@ -84,12 +84,12 @@ def test_the_first_login(kind, container, first):
     assert tried(READERS[kind], container)[0] == first
 
 
-def test_init_skips_a_login_that_is_only_for_readers():
-    """In Red Hat's image, a reader is the superuser, and the driver is the database's owner."""
+def test_init_and_the_reader_prefer_the_same_login():
+    """In Red Hat's image, that is the superuser."""
     container = source(POSTGRESQL_ADMIN_PASSWORD="x", POSTGRESQL_USER="a", POSTGRESQL_PASSWORD="y")
     assert tried(PostgresReader, container)[0] == StoreLogin("postgres", "x")
-    owner = {"user": "$POSTGRESQL_USER", "password": "$POSTGRESQL_PASSWORD"}
-    assert find_logins(facts_for("postgres"), [container], []) == [owner, {}]
+    superuser = {"password": "$POSTGRESQL_ADMIN_PASSWORD"}
+    assert find_logins(facts_for("postgres"), [container], [])[0] == superuser
 
 
 @pytest.mark.parametrize(

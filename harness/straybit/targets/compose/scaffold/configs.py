@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from straybit.stores.facts import KnownStore
+from straybit.stores.logins import configs_in
 from straybit.targets.compose.containers.services import ComposeServices
 
 
@@ -15,4 +15,4 @@ def find_configs(
     """Return the paths of the configuration files that their command lines name."""
     lines = [" ".join(services.details[name].config.command) for name in containers]
     lines += [line for name in containers for line in services.processes.get(name, ())]
-    return list(dict.fromkeys(re.findall(store.config, "\n".join(lines)))) if store.config else []
+    return configs_in("\n".join(lines), store)
