@@ -57,9 +57,6 @@ class TrialFailed(_TrialError, AssertionError):
 class LateHarmError(TrialFailed):
     """The system had recovered from its last fault, and is broken again."""
 
-    is_late_harm = True
-    """For the plugin, which looks at every failed test without importing this module."""
-
 
 class EarlyLossError(LateHarmError):
     """A store has lost acknowledged writes before the faults of a trial began."""

@@ -36,6 +36,6 @@ def one_line(*others: type[Exception]) -> Iterator[None]:
         yield
     except errors as error:
         message = explain_full_disk(error) or str(error)
-        if not getattr(error, "quotes_log", False):
+        if not (isinstance(error, BackendError) and error.quotes_log):
             message = " ".join(message.split())
         raise click.UsageError(message) from error

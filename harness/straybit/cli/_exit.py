@@ -33,7 +33,7 @@ def report_error(error: BaseException, stop_requests: Sequence[KeyboardInterrupt
         if os.environ.get("STRAYBIT_DEBUG"):
             _print_traceback(error)
         line = f"straybit: {_describe_error(error)}"
-    if any(getattr(cause, "quotes_log", False) for cause in chain(error)):
+    if any(isinstance(cause, BackendError) and cause.quotes_log for cause in chain(error)):
         click.echo(quote_lines(line), err=True)
     else:
         # Mask first: a secret that contains white space is no longer recognised in the joined line.

@@ -332,9 +332,6 @@ def _measurements(samples: Sequence[Sample], started: RunStarted | None) -> Meas
 
 def _with_head(result: RunResult, started: RunStarted) -> RunResult:
     """Return the result with the facts from the run's first record."""
-    head = {
-        name: getattr(started, name)
-        for name in RunStarted.__struct_fields__
-        if hasattr(result, name)
-    }
+    head = msgspec.structs.asdict(started)
+    del head["bin_s"]  # it belongs to the measurements
     return msgspec.structs.replace(result, **head)

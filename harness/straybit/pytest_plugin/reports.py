@@ -162,13 +162,21 @@ def pytest_runtest_makereport(
             ("straybit: last flipped bits", "\n".join(flipped[-MAX_SHOWN_FLIPS:]))
         )
     # At the end of the run, late harm is found in the teardown of whichever test came last.
-    if report.failed and call.excinfo and getattr(call.excinfo.value, "is_late_harm", False):
+    if report.failed and call.excinfo and _is_late_harm(call.excinfo.value):
         vars(report)[LATE_HARM] = True
     if report.failed and (_uses_cluster(item) or hasattr(report, LATE_HARM)):
         _explain_failure(item, call, report, item.stash.get(CLUSTER_TEST, ClusterTest({})))
     if is_reported(item):
         _attach_evidence(item, call, report)
     return report
+
+
+def _is_late_harm(error: BaseException) -> bool:
+    if not type(error).__module__.startswith("straybit."):
+        return False
+    from straybit.chaos.errors import LateHarmError  # noqa: PLC0415 - only for straybit's own errors
+
+    return isinstance(error, LateHarmError)
 
 
 def _uses_cluster(item: pytest.Item) -> bool:
@@ -395,8 +403,10 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 
 def _replay_from_error(error: BaseException | None) -> str:
     """Return the command that repeats the trial whose expectation failed, if the error has it."""
-    if replay := getattr(error, "replay", ""):
-        return str(replay)
+    from straybit.chaos.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - only for tests with a cluster
+
+    if isinstance(error, TrialFailed | InvalidTrial) and error.replay:
+        return error.replay
     if isinstance(error, AssertionError):
         for line in str(error).splitlines():
             if line.startswith("replay: straybit "):

@@ -160,7 +160,9 @@ def forget_faults_with_test(
     request: pytest.FixtureRequest, target: Target | Compose, systems: Clusters
 ) -> None:
     """Do not probe a fixture's written target after its test: it may need other fixtures."""
-    if hasattr(target, "start"):
+    from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as in `get_system`
+
+    if not isinstance(target, Compose):
         request.addfinalizer(late_harm_of(systems).forget)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable
 from contextlib import AbstractContextManager, ExitStack
 from typing import Any, Protocol, TypeVar
@@ -10,13 +11,18 @@ from straybit.waiting import waiting_for
 
 
 class Reusable(Protocol):
-    """A running system that can be reused while it is clean.
-
-    If the system has a `renew` method, the pool tries that before starting a replacement.
-    """
+    """A running system that can be reused while it is clean."""
 
     def prove_clean(self) -> bool:
         """Return whether the system is equivalent to a newly started one."""
+
+
+class Renewable(ABC):
+    """A system that the pool tries to reset before it starts a replacement."""
+
+    @abstractmethod
+    def renew(self) -> bool:
+        """Try to reset the system to its initial state, and return whether that succeeded."""
 
 
 R = TypeVar("R", bound=Reusable)
@@ -46,7 +52,7 @@ class Pool:
             with waiting_for("a clean cluster after the last test"):
                 if is_trusted and running.prove_clean():
                     return running
-                if hasattr(running, "renew") and running.renew():
+                if isinstance(running, Renewable) and running.renew():
                     return running
             self._stop(key)
 

@@ -26,6 +26,7 @@ from straybit.target import System, Target
 from straybit.targets.announce import announce
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
+from straybit.targets.pool import Renewable
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
 
@@ -158,7 +159,7 @@ def _await_steady(target_name: str, guard: Guard, host: ProcessHost, within_s: f
         raise TargetError(message)
 
 
-class ReusableSystem:
+class ReusableSystem(Renewable):
     """A started system, which can be used again if nothing is wrong with it."""
 
     def __init__(self, system: System) -> None:

@@ -173,7 +173,7 @@ def find_layout(
     for reads in () if uses_stores else (writing_reads, frozenset()):
         if names := _common_names(runs, StepLayout(writing_reads=reads)):
             return StepLayout(names, writing_reads=reads)
-    clean_ups = {getattr(clean_up_in(attempts), "name", "") for attempts in runs}
+    clean_ups = {removal.name if removal else "" for removal in map(clean_up_in, runs)}
     return StepLayout(clean_up=clean_ups.pop() if len(clean_ups) == 1 else "")
 
 

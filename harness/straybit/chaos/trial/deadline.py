@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import partial
 
+from straybit.backends.stalls import HostWatch
 from straybit.chaos.checkers.load import time_left_s
 from straybit.chaos.history.records import MachineLoad
 from straybit.chaos.steady import await_no_problems
@@ -71,7 +72,7 @@ def load_of(watch: Watch, earlier: MachineLoad | None = None) -> MachineLoad:
     The released protocol `Watch` has no `losses`, so a user's own watch tells only the worst load.
     """
     earlier = earlier or MachineLoad()
-    losses = getattr(watch, "losses", None)
+    losses = watch.losses if isinstance(watch, HostWatch) else None
     if earlier.losses is None and (earlier.excuse or earlier.overload):
         losses = None
     return MachineLoad(

@@ -215,7 +215,7 @@ class Trial(StoreTrial):
                     FlipIdError,
                     BackendError,
                 ) as error:  # a node may have crashed
-                    self.doubt(getattr(error, "reason", str(error)))
+                    self.doubt(_reason_of(error))
                     self.revert()
                 self.recover()
                 self.finish()
@@ -485,3 +485,9 @@ class Trial(StoreTrial):
             )
         self._require_valid()
         return self.record
+
+
+def _reason_of(error: Exception) -> str:
+    if isinstance(error, InvalidTrial | BackendError) and error.reason is not None:
+        return error.reason
+    return str(error)
