@@ -101,7 +101,7 @@ class UnjudgedFaults:
             is_repair=True,
         )
         trials.late_harm.forget()
-        subject = Subject(system.with_checksum(DEFAULT_CHECKSUM))
+        subject = Subject(system.with_checksum(DEFAULT_CHECKSUM), trials.requests)
         observer = Observer(subject, history, log=self._log, checkpoint=checkpoint)
         observer.use_workload(self._workload_start)
         repair = Repair(observer, self._repair_probes(system), is_in_trial=trials.is_running)

@@ -174,12 +174,12 @@ class ReusableSystem(Renewable):
         An undetected change to a message also counts:
         it may cause damage later, which would be blamed on the next flip.
         """
-        trials = getattr(self.system.trials, "made", ())
-        if any(_may_have_left_damage(trial.record) for trial in trials):
-            return False
-        repairs = getattr(self.system.trials, "repairs", ())
-        if any(TrialFindings(repair.history).is_harm_proven for repair in repairs):
-            return False
+        trials = self.system.trials
+        if isinstance(trials, Trials):
+            if any(_may_have_left_damage(trial.record) for trial in trials.made):
+                return False
+            if any(TrialFindings(repair.history).is_harm_proven for repair in trials.repairs):
+                return False
 
         guard = TargetView(self.system)
         try:

@@ -33,6 +33,7 @@ from straybit.chaos.trial.messages import MessageWatch
 from straybit.chaos.trial.observer import Checkpoint, Observer
 from straybit.chaos.trial.prober import Prober
 from straybit.chaos.trial.rot_watch import RotWatch
+from straybit.chaos.trial.shared import shared_state_of
 from straybit.chaos.trial.states import silent_services
 from straybit.chaos.trial.steps import TrialSteps
 from straybit.chaos.trial.subject import Subject
@@ -81,11 +82,12 @@ class Phases:
         plan: Sequence[BoundStep] | None = None,
         workload: str | None = None,
     ) -> None:
-        self._subject = Subject(system)
+        shared = shared_state_of(system)
+        self._subject = Subject(system, shared.requests if shared else None)
         self._system = self._subject.system
         self._clock = self._subject.clock
-        self._trials = system.trials
-        self._late_harm = getattr(system.trials, "late_harm", None) or LateHarmWatch(is_on=False)
+        self._shared = shared
+        self._late_harm = shared.late_harm if shared else LateHarmWatch(is_on=False)
         untimed = [*map(bind_flip, flips), *(other_faults or ())]
         if plan is None and not untimed:
             raise ValueError(
@@ -385,7 +387,7 @@ class Phases:
     def _is_undisturbed(self) -> bool:
         """Return whether the test has applied no fault and timed no repair since the end."""
         ended = self.history.ended or 0.0
-        histories = getattr(self._trials, "histories", ())
+        histories = self._shared.histories if self._shared else []
         others = [history for history in histories if history is not self.history]
         has_successor = any(history.start >= ended for history in others)
         return not has_successor and not self._log.disruptions_since(ended)

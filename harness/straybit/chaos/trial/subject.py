@@ -37,15 +37,17 @@ def forget_earlier_trials(backend: Backend) -> None:
 
 
 class Subject:
-    """The system of one trial, and how patiently to observe it."""
+    """The system of one trial, and how patiently to observe it.
 
-    def __init__(self, system: System) -> None:
+    `requests` has what the test itself sends, if there is a test.
+    """
+
+    def __init__(self, system: System, requests: ClientTap | None = None) -> None:
         self.system = _view_of(system)
         self.backend = system.backend
         self.clock = system.backend.clock
         self.earlier = _EARLIER_TRIALS.setdefault(system.backend, EarlierTrials())
-        tap = getattr(system.trials, "requests", None)
-        self.requests: ClientTap = tap or ClientTap(self.clock.now)
+        self.requests = requests or ClientTap(self.clock.now)
         slow_motion = self.system.slow_motion
         self.traits = SystemTraits(
             slow_motion=slow_motion,

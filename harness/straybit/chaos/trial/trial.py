@@ -455,7 +455,7 @@ class Trial(StoreTrial):
             deferred[self] = failure.with_traceback(traceback_from(with_block))
 
     def _deferred_failures(self) -> dict[Trial, TrialFailed] | None:
-        return getattr(self._trials, "unnamed", None)
+        return self._shared.unnamed if self._shared else None
 
     def _check_outcome(self, record: records.Trial) -> None:
         if Outcome.DEGRADED in self._expected or self._expected - HARMLESS:
@@ -468,7 +468,7 @@ class Trial(StoreTrial):
                 expected=self._expected,
                 flips=self.flips,
                 suspects=self._suspects,
-                gets_advice=getattr(self._trials, "gives_advice", False),
+                gets_advice=self._shared is not None and self._shared.gives_advice,
             )
 
     def _require_messages(self, method: str) -> None:

@@ -18,9 +18,9 @@ from straybit.chaos.history.records import CommandPeriod, TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.trial.acceptance import advise, is_accepted
 from straybit.chaos.trial.budgets import replay_options
-from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.lifecycle import RUNNING
 from straybit.chaos.trial.repair import Repair
+from straybit.chaos.trial.shared import SharedState
 from straybit.chaos.trial.storm_watcher import StormWatcher
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.with_blocks import WithBlocks
@@ -33,7 +33,7 @@ from straybit_faults.flip import Flip
 
 
 @dataclass(eq=False)
-class Trials:
+class Trials(SharedState):
     """Creates the trials of one test on a running system.
 
     `on_trial` is called with the replay command of each new trial.
@@ -48,20 +48,12 @@ class Trials:
     """Arguments of `Trial` with which a command replaces those of a test."""
     made: tuple[Trial, ...] = ()
     """Every trial, in order. A trial that was ended by an exception has no record."""
-    unnamed: dict[Trial, TrialFailed] | None = None
-    """Failures that are raised at the end of the test, unless it calls `expect_outcome` first.
-
-    None means that failures are raised at once.
-    """
     repairs: tuple[Repair, ...] = ()
     """Every `expect_recovery`, in order."""
     with_blocks: WithBlocks = field(default_factory=WithBlocks)
     """The context managers that the cluster returned to the test."""
-    requests: ClientTap = field(init=False)
-    """What the test has sent with `cluster.s3`."""
     commands: list[CommandPeriod] = field(default_factory=list)
     """What the test has run with `cluster.exec`."""
-    late_harm: LateHarmWatch = field(default_factory=lambda: LateHarmWatch(is_on=False))
     storms: list[StormRecord] = field(default_factory=list)
     """Every storm that has begun. Their rounds are in `made`."""
     storm_watcher: StormWatcher = field(default_factory=StormWatcher)
@@ -170,7 +162,7 @@ class Trials:
 
     @property
     def histories(self) -> list[TrialHistory]:
-        """The history of each trial and repair that has begun, in order."""
+        """See SharedState."""
         histories = [trial.history for trial in self.made if trial.begun]
         histories += [repair.history for repair in self.repairs]
         return sorted(histories, key=lambda history: history.start)

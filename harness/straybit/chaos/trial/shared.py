@@ -1,0 +1,43 @@
+"""What the trials of one test share."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from dataclasses import dataclass, field
+from typing import Any
+
+from straybit.chaos.errors import TrialFailed
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.trial.late_harm import LateHarmWatch
+from straybit.chaos.workload.tap import ClientTap
+from straybit.target import System
+
+
+@dataclass(eq=False, kw_only=True)
+class SharedState(ABC):
+    """The part of `Trials` that a trial uses. Importing `Trials` there would be circular."""
+
+    unnamed: dict[Any, TrialFailed] | None = None
+    """By trial, the failures to raise at the end of the test, unless it calls `expect_outcome`.
+
+    None means that failures are raised at once.
+    """
+    requests: ClientTap = field(init=False)
+    """What the test has sent with `cluster.s3`."""
+    late_harm: LateHarmWatch = field(default_factory=lambda: LateHarmWatch(is_on=False))
+
+    @property
+    @abstractmethod
+    def gives_advice(self) -> bool:
+        """Whether a failure gets advice at the end of the test."""
+
+    @property
+    @abstractmethod
+    def histories(self) -> list[TrialHistory]:
+        """The history of each trial and repair that has begun, in order."""
+
+
+def shared_state_of(system: System) -> SharedState | None:
+    """Return the state of a system's `Trials`, or None if its trials are created in another way."""
+    trials: object = system.trials
+    return trials if isinstance(trials, SharedState) else None
