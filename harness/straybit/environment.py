@@ -202,6 +202,35 @@ class Host(Backend, Protocol):
         """Stop a service and start it again with the same command."""
 
 
+class ErrorSource(Protocol):
+    """The errors that services log."""
+
+    def begin(self) -> None:
+        """Begin a trial: ignore everything that was written so far."""
+
+    def take(self) -> list[tuple[str, str]]:
+        """Return the service and the line of each error since the last call."""
+
+
+class LoggingBackend:
+    """The base of a backend that follows the output of its services."""
+
+    error_log: ErrorSource
+
+
+class OwnBackend:
+    """The base of every backend that is built into straybit."""
+
+    seed: int
+
+
+def seed_of(backend: Backend) -> int:
+    """Return the seed of a backend, or 0 for a user's backend that has none."""
+    if isinstance(backend, OwnBackend):
+        return backend.seed
+    return getattr(backend, "seed", 0)
+
+
 class Managed:
     """The base of `System`, managed by straybit. Only built-in systems override its members."""
 

@@ -14,7 +14,17 @@ from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
-from straybit.environment import Address, Backend, Exit, Host, Links, Managed, Time, Watch
+from straybit.environment import (
+    Address,
+    Backend,
+    Exit,
+    Host,
+    Links,
+    LoggingBackend,
+    Managed,
+    Time,
+    Watch,
+)
 
 if TYPE_CHECKING:
     from straybit_faults.flip import Flip
@@ -196,13 +206,15 @@ class System(Managed):
         Typical sources are log lines, counters and alarms.
         By default, each error in the output of a service is a notice by the check `log`.
         """
-        backend = getattr(self, "backend", None)
-        error_log = getattr(backend, "error_log", None)
-        if not error_log:
+        try:
+            backend = self.backend
+        except AttributeError:  # `Target.start` has not returned yet
+            return []
+        if not isinstance(backend, LoggingBackend):
             return []
         return [
-            Notice(by="log", service=service, at=self.backend.clock.now(), about=line)
-            for service, line in error_log.take()
+            Notice(by="log", service=service, at=backend.clock.now(), about=line)
+            for service, line in backend.error_log.take()
         ]
 
     def felt(self, receipt: Receipt) -> float | None:

@@ -12,13 +12,16 @@ class BackendError(RuntimeError):
     `left` names what may remain if the cleanup failed.
     `slow` means that every service is running, and the machine may just be too slow.
     `quotes_log` means that the message ends with lines of a log, which must not be joined.
-    `reason` is the original message, for errors that keep it apart from their own.
+    `reason` is what a trial records; by default, the whole message.
     """
 
     left = ""
     slow = False
     quotes_log = False
-    reason: str | None = None
+
+    def __init__(self, *args: object) -> None:
+        super().__init__(*args)
+        self.reason = str(self)
 
 
 class StillRunningError(BackendError):

@@ -40,6 +40,7 @@ from straybit.chaos.workload.s3_clients import (
 )
 from straybit.chaos.workload.stores.client import Client
 from straybit.chaos.workload.tap import ClientTap
+from straybit.environment import seed_of
 from straybit.waiting import waiting_for
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
@@ -470,7 +471,7 @@ def with_workload(
     workloads.max_writes = max_writes
     workloads.fails_on_early_loss = is_test
     if (system := cluster._site.system) is not None:
-        workloads.dice.seed(getattr(system.backend, "seed", 0))
+        workloads.dice.seed(seed_of(system.backend))
     with ExitStack() as stack:
         stores = cluster._site.stores
         if clients is not None and max_writes:

@@ -478,8 +478,8 @@ def cluster(
             starting.forget_faults_with_test(request, straybit_target, straybit_systems)
         has_overrides = straybit_workload is not None or straybit_steady is not None
         test.needs_pytest = has_overrides or starting.needs_pytest_path(request.config, name)
-        test.folder = getattr(system.backend, "home", None)
-        test.about = {"backend": getattr(system.backend, "name", ""), "defended": OWN_DEFENCES}
+        test.about = {"backend": "", "defended": OWN_DEFENCES}
+        starting.describe_host(test, system.backend)
 
     tries.trials = _begin_trials(test, system, request, straybit_budgets, pool=straybit_systems)
     tries.watch = starting.watch_for_starvation(system, running)
@@ -520,7 +520,6 @@ def _begin_trials(
     )
     system.trials = trials
     test.trials = trials
-    test.untested = getattr(system.backend, "untested", {})
     return trials
 
 

@@ -29,7 +29,7 @@ from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
 from straybit.pytest_plugin.reports import ClusterTest
-from straybit.target import System, Target
+from straybit.target import Backend, System, Target
 from straybit.targets.announce import announce
 from straybit.targets.reference import Topology
 from straybit.targets.reference.cluster import ReferenceCluster
@@ -164,6 +164,18 @@ def forget_faults_with_test(
 
     if not isinstance(target, Compose):
         request.addfinalizer(late_harm_of(systems).forget)
+
+
+def describe_host(test: ClusterTest, host: Backend) -> None:
+    """Record what the report of a test needs to know about the backend of its target."""
+    from straybit.backends.processes.host import ProcessHost  # noqa: PLC0415 - as in `get_system`
+    from straybit.backends.target_host import TargetHost  # noqa: PLC0415 - as above
+
+    if isinstance(host, TargetHost):
+        test.about["backend"] = host.name
+        test.untested = host.untested
+    if isinstance(host, ProcessHost):
+        test.folder = host.home
 
 
 def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:

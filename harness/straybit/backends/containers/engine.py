@@ -91,7 +91,7 @@ class EngineError(BackendError):
 
     def __init__(self, message: str, reason: str = "", *, output: str = "") -> None:
         super().__init__(message)
-        self.reason: str = reason
+        self.reason = reason
         self.output = output
 
 

@@ -21,8 +21,9 @@ from straybit.backends.processes.shared_links import SharingProxy
 from straybit.backends.readiness import await_call, await_proxy
 from straybit.backends.services import PROXY
 from straybit.backends.stalls import HostWatch
+from straybit.backends.target_host import TargetHost
 from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
-from straybit.environment import ERRORS
+from straybit.environment import ERRORS, LoggingBackend
 from straybit.target import Address
 from straybit_faults.client import NewProxy
 from straybit_faults.flip import Link
@@ -35,7 +36,7 @@ STALL_S = 0.3
 """The longest stall of the machine that is assumed not to affect a service."""
 
 
-class ProcessHost(Processes):
+class ProcessHost(Processes, TargetHost, LoggingBackend):
     """The backend on which a target's services run.
 
     `wires` are the target's own protocols, as MODULE:ATTR.
@@ -65,7 +66,8 @@ class ProcessHost(Processes):
         self.folder = self.data
         self.links = self
         self.serials = itertools.count()
-        self.error_log = ErrorLog()
+        self.error_log: ErrorLog = ErrorLog()
+        self.untested = {}
         self.groups: dict[str, tuple[str, ...]] = {}
         self.s3_endpoints = S3Endpoints(
             'call backend.s3("client:SERVICE", keys=...) in the target\'s start'

@@ -32,6 +32,7 @@ from straybit.chaos.trial.outage_expectation import check_outage
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import StormLoad, Workloads
+from straybit.environment import seed_of
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
 
 MAX_LAST_ROUNDS = 3
@@ -309,7 +310,7 @@ def _new_record(storm: Storm, trials: Trials, drawn: DrawnPlans | None) -> Storm
     slow_motion = trials.system.slow_motion
     budget_s = storm.recover_within_s or budgets_with(trials.budgets or {})["recovered"]
     record = StormRecord(
-        seed=getattr(trials.system.backend, "seed", 0),
+        seed=seed_of(trials.system.backend),
         budget_s=to_seconds(budget_s) * slow_motion,
         max_rounds=storm.rounds,
     )

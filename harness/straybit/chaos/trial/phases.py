@@ -38,6 +38,7 @@ from straybit.chaos.trial.states import silent_services
 from straybit.chaos.trial.steps import TrialSteps
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
+from straybit.environment import LoggingBackend
 from straybit.journal import records
 from straybit.target import System
 from straybit.waiting import waiting_for
@@ -86,7 +87,7 @@ class Phases:
         self._subject = Subject(system, shared.requests if shared else None)
         self._system = self._subject.system
         self._clock = self._subject.clock
-        self._shared = shared
+        self._trials = shared
         self._late_harm = shared.late_harm if shared else LateHarmWatch(is_on=False)
         untimed = [*map(bind_flip, flips), *(other_faults or ())]
         if plan is None and not untimed:
@@ -268,8 +269,8 @@ class Phases:
 
         list(system.notices())  # discard what was noticed before the trial
         checkpoint = Checkpoint.take(system.backend, system.golden())
-        if error_log := getattr(system.backend, "error_log", None):
-            error_log.begin()
+        if isinstance(system.backend, LoggingBackend):
+            system.backend.error_log.begin()
         for service in silent_services(checkpoint.baseline, checkpoint.baseline):
             problems += (f"the state of {service} is not known",)
 
@@ -387,7 +388,7 @@ class Phases:
     def _is_undisturbed(self) -> bool:
         """Return whether the test has applied no fault and timed no repair since the end."""
         ended = self.history.ended or 0.0
-        histories = self._shared.histories if self._shared else []
+        histories = self._trials.histories if self._trials else []
         others = [history for history in histories if history is not self.history]
         has_successor = any(history.start >= ended for history in others)
         return not has_successor and not self._log.disruptions_since(ended)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
+from straybit.backends.target_host import TargetHost
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.history.records import TESTS_OWN_PROBE
 from straybit.chaos.instruments import CHECKSUM_WITH_WORKLOAD, HealthCheck, HealthProbe
@@ -49,7 +50,8 @@ class TargetView(Guard):
                 f"{TESTS_OWN_PROBE} replaces all other probes. Make it report this fault, "
                 "or remove it, so that straybit uses its own probes and writes."
             )
-        self._endpoints: S3Endpoints = getattr(self.backend, "s3_endpoints", None) or S3Endpoints()
+        host = self.backend
+        self._endpoints = host.s3_endpoints if isinstance(host, TargetHost) else S3Endpoints()
         self._only_uploads = checksum != DEFAULT_CHECKSUM
         self.probe_log = self._endpoints.probe_log
         self._announce = announce

@@ -215,7 +215,7 @@ class Trial(StoreTrial):
                     FlipIdError,
                     BackendError,
                 ) as error:  # a node may have crashed
-                    self.doubt(_reason_of(error))
+                    self.doubt(str(error) if isinstance(error, FlipIdError) else error.reason)
                     self.revert()
                 self.recover()
                 self.finish()
@@ -455,7 +455,7 @@ class Trial(StoreTrial):
             deferred[self] = failure.with_traceback(traceback_from(with_block))
 
     def _deferred_failures(self) -> dict[Trial, TrialFailed] | None:
-        return self._shared.unnamed if self._shared else None
+        return self._trials.unnamed if self._trials else None
 
     def _check_outcome(self, record: records.Trial) -> None:
         if Outcome.DEGRADED in self._expected or self._expected - HARMLESS:
@@ -468,7 +468,7 @@ class Trial(StoreTrial):
                 expected=self._expected,
                 flips=self.flips,
                 suspects=self._suspects,
-                gets_advice=self._shared is not None and self._shared.gives_advice,
+                gets_advice=self._trials is not None and self._trials.gives_advice,
             )
 
     def _require_messages(self, method: str) -> None:
@@ -485,9 +485,3 @@ class Trial(StoreTrial):
             )
         self._require_valid()
         return self.record
-
-
-def _reason_of(error: Exception) -> str:
-    if isinstance(error, InvalidTrial | BackendError) and error.reason is not None:
-        return error.reason
-    return str(error)

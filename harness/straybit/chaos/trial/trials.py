@@ -26,6 +26,7 @@ from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.with_blocks import WithBlocks
 from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.workload.tap import ClientTap
+from straybit.environment import seed_of
 from straybit.journal.records import Recovery
 from straybit.journal.storms import StormRecord
 from straybit.target import System
@@ -188,7 +189,7 @@ def replay_command(
 ) -> str:
     """Return the command that replays these flips, or an empty string if there is none."""
     if system.found_as:
-        seed = getattr(system.backend, "seed", 0)
+        seed = seed_of(system.backend)
         return target_command(
             system.found_as, flips, seed, budgets, aftershock=aftershock, provoke=provoke
         )

@@ -15,6 +15,7 @@ from straybit.chaos.workload.generators import (
 )
 from straybit.chaos.workload.s3_clients import CHECKSUMS
 from straybit.chaos.workload.traffic import GeneratedTraffic
+from straybit.environment import seed_of
 from straybit.target import Backend, Time
 from straybit_faults.flip import FieldAim, Flip
 
@@ -37,7 +38,7 @@ def plan_uploads(
     If there are any, try each kind of upload first, and return what went wrong.
     """
     prefix = f"t{next(backend.serials):05}"
-    seed = getattr(backend, "seed", 0)
+    seed = seed_of(backend)
     space = traffic.add(endpoints.key_space(service, checksum, prefix=prefix, seed=seed))
     aim = BalancerAim(flips, min_servers=endpoints.server_count - 1)
     if aim.changed:

@@ -29,6 +29,7 @@ from straybit.chaos.workload.recorder import OperationLog
 from straybit.chaos.workload.s3_clients import CHECKSUMS, MODES, S3, Mode, S3Route
 from straybit.chaos.workload.stores.s3 import object_store
 from straybit.chaos.workload.stores.store import Store
+from straybit.environment import OwnBackend
 from straybit.target import Exit
 from straybit.targets.reference.beliefs import (
     Announcement,
@@ -99,7 +100,7 @@ class OperatedSystem(InstrumentedSystem, ABC):
         """See `ReferenceCluster.restore`."""
 
 
-class ReferenceCluster(Cluster):
+class ReferenceCluster(Cluster, OwnBackend):
     """The model of S3. Every link passes through `proxy`, and every service has a control port.
 
     A cluster is thread-safe. Close it, or use it as a context manager.

@@ -15,11 +15,12 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.trial.observer import Checkpoint, Observer
 from straybit.chaos.trial.subject import Subject
+from straybit.environment import LoggingBackend
 from straybit.journal.records import Detection
 from straybit.target import Answer, Exit, Notice, System
 from straybit_faults.clock import RemoteClock
 
-from ..conftest import receipt_of
+from ..conftest import FakeCluster, receipt_of
 from . import test_own_system as own
 
 REFUSED = Notice(by="gossip-crc", service="b", at=12.5, about="crc 00000007", is_damage=True)
@@ -452,12 +453,17 @@ def test_only_an_unnoticed_change_is_a_suspect_in_later_trials(
     assert tuple(Subject(shop).earlier.unnoticed_flips) == suspects
 
 
-def test_an_error_in_a_log_is_a_detection(cluster, tmp_path):
+class LoggingCluster(FakeCluster, LoggingBackend):
+    """A cluster whose `error_log` the test sets."""
+
+
+def test_an_error_in_a_log_is_a_detection(tmp_path):
     """A system without `notices` of its own reports the errors
     that its services log during the trial.
     """
     log = tmp_path / "b.err"
     log.write_text("ERROR no cache\n")
+    cluster = LoggingCluster()
     cluster.error_log = ErrorLog()
     cluster.error_log.follow("b", log, "ERROR")
     with own.trial(own.Shop(cluster)) as trial:

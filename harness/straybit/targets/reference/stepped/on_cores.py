@@ -9,6 +9,7 @@ from typing import cast
 
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.checkers.attribution import receiver_of
+from straybit.environment import OwnBackend
 from straybit.target import Exit, Notice
 from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.receivers import notices_in
@@ -24,7 +25,7 @@ SETTLE_TIMEOUT_S = 600.0
 """Time limit for everything that a step triggers, in virtual seconds."""
 
 
-class CoreMembers:
+class CoreMembers(OwnBackend):
     """A cluster of `nodes` gossip cores whose timers are off.
 
     Implements the protocols `Members`, `Backend` and `Time`.
@@ -35,6 +36,7 @@ class CoreMembers:
     def __init__(self, nodes: int = 3, *, defences: Iterable[str] = (), seed: int = 0) -> None:
         self.topology = Topology.gossip_only(nodes)
         self.links = self.topology
+        self.seed = seed
         self.backend = self
         self.clock = self
         self.cores = Cores(self.topology, STEPPED, defences=defences, seed=seed, ticks=False)

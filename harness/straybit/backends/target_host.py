@@ -1,0 +1,19 @@
+"""What the backends of written targets and of compose files have in common."""
+
+from __future__ import annotations
+
+from straybit.chaos.workload.endpoints import S3Endpoints
+from straybit.environment import OwnBackend
+
+
+class TargetHost(OwnBackend):
+    """The base of the backends that run a user's services.
+
+    The attributes have no defaults, which would hide a rename in a subclass.
+    """
+
+    name: str
+    """The name of the backend in reports."""
+    s3_endpoints: S3Endpoints
+    untested: dict[str, str]
+    """The services that no fault may hit, each with the blank in its description."""
