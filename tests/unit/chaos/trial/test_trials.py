@@ -1,8 +1,13 @@
 """The trials of one test: numbered, with its budgets, and each with the command that replays it."""
 
+import pytest
+
 from straybit import BitFlip
+from straybit.chaos.faults.host_faults import Kill
 from straybit.chaos.trial.trials import Trials, replay_command
+from straybit.target import System
 from straybit.targets.reference.system import ClusterSystem
+from straybit_faults.flip import FlipIdError
 
 FLIP = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
 
@@ -43,3 +48,9 @@ def test_without_a_name_the_system_says_how_a_trial_is_replayed(cluster):
     assert replay_command(system, [FLIP], {}, aftershock=True) == "replay 1 {} --aftershock"
     system.replay_command = lambda flips, budgets: ""
     assert replay_command(system, [FLIP], {}, aftershock=True) == ""
+
+
+def test_a_fault_of_a_host_is_sent_to_the_cluster():
+    """The error says where to pass it."""
+    with pytest.raises(FlipIdError, match="acts on a host, not on a link"):
+        Trials(System())(Kill("db"))
