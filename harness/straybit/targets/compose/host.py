@@ -15,6 +15,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
+from straybit.backends.target_host import TargetHost
 from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
@@ -42,7 +43,7 @@ START_UP_S = 30.0
 """This much of the beginning of a log shows what a node logs at every start."""
 
 
-class ComposeHost:
+class ComposeHost(TargetHost):
     """See `Backend` and `Machines`. A fault of a service affects all of its containers."""
 
     name = "docker"

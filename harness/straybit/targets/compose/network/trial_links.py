@@ -6,6 +6,7 @@ from collections import defaultdict, deque
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, product
 
+from straybit.chaos.faults.flips import AttachedLinks
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.datagrams import DatagramTaps
@@ -24,7 +25,7 @@ MAX_MESSAGES_KEPT = 100
 """How many messages of each kind and link are kept from the baseline runs."""
 
 
-class ComposeLinks:
+class ComposeLinks(AttachedLinks):
     """See `Links` and `AttachedLinks`. Call `learn` after the baseline. Methods raise ProxyError.
 
     Toxics must be added through `self.server`, so that they reach datagrams.
