@@ -26,6 +26,7 @@ from straybit.target import System, Target
 from straybit.targets.announce import announce
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
+from straybit.targets.pool import Renewable
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
 
@@ -158,7 +159,7 @@ def _await_steady(target_name: str, guard: Guard, host: ProcessHost, within_s: f
         raise TargetError(message)
 
 
-class ReusableSystem:
+class ReusableSystem(Renewable):
     """A started system, which can be used again if nothing is wrong with it."""
 
     def __init__(self, system: System) -> None:
@@ -173,12 +174,12 @@ class ReusableSystem:
         An undetected change to a message also counts:
         it may cause damage later, which would be blamed on the next flip.
         """
-        trials = getattr(self.system.trials, "made", ())
-        if any(_may_have_left_damage(trial.record) for trial in trials):
-            return False
-        repairs = getattr(self.system.trials, "repairs", ())
-        if any(TrialFindings(repair.history).is_harm_proven for repair in repairs):
-            return False
+        trials = self.system.trials
+        if isinstance(trials, Trials):
+            if any(_may_have_left_damage(trial.record) for trial in trials.made):
+                return False
+            if any(TrialFindings(repair.history).is_harm_proven for repair in trials.repairs):
+                return False
 
         guard = TargetView(self.system)
         try:
