@@ -49,6 +49,11 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     needs_flush: bool = False
     has_vote: bool = False
 
+    @property
+    def commands(self) -> dict[str, str]:
+        """Its templates, by their keys in x-straybit."""
+        return {"healthy": self.healthy, "state": self.state, "traffic": self.traffic}
+
 
 class FailoverMode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A way in which a store replaces its leader by itself.

@@ -11,7 +11,6 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.stores.catalog import known_kinds, known_stores
 from straybit.stores.roles import RoleMatch, match_roles, store_in
 from straybit.targets.compose.containers.programs import guess_store
-from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.evidence.remedies import explain_risks
 
@@ -60,7 +59,7 @@ def test_every_command_is_a_valid_script(store):
     variables = dict.fromkeys(["program", "service", "family", "config_file"], "x") | store.defaults
     scripts = []
     for role in store.roles:
-        templates = [getattr(role, key, "") for key in Hints().commands]
+        templates = role.commands.values()
         for client in store.clients:
             for count in (1, 3):
                 match = RoleMatch(store, role, variables).with_variables(count=count, keepers=count)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import itertools
 import math
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Literal, Protocol, get_args, runtime_checkable
+from typing import Literal, get_args
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import UnsupportedError
@@ -27,10 +28,10 @@ TURN_S = 0.2
 """The trial's traffic and the workload take turns, so that a flip hits the same one in each run."""
 
 
-@runtime_checkable
-class Reconnectable(Protocol):
+class Reconnectable(ABC):
     """A network that knows the connections between its nodes."""
 
+    @abstractmethod
     def reconnect(self) -> None:
         """Close every connection between two nodes."""
 

@@ -15,6 +15,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.disks import Disks, RotAim
 from straybit.chaos.errors import InvalidTrial, UndescribedError
 from straybit.chaos.faults.faulty_balancer import by_forwarder
+from straybit.chaos.faults.provoke import Reconnectable
 from straybit.chaos.network import DropCounter
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
 from straybit.chaos.site import NodeCommands, Site
@@ -151,7 +152,7 @@ class _ContainerCommands(NodeCommands):
 
 
 @dataclass(frozen=True)
-class _ContainerNetwork:
+class _ContainerNetwork(Reconnectable):
     """See `ClusterNetwork`. A cut drops packets, so any two services have a link."""
 
     host: ComposeHost

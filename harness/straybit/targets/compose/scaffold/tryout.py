@@ -112,7 +112,7 @@ class CommandTryout:
     # -- running commands --------------------------------------------------------------------------
 
     def _known_commands(self, key: str) -> dict[str, str]:
-        templates = {name: getattr(node.match.role, key, "") for name, node in self._nodes.items()}
+        templates = {name: node.match.role.commands.get(key) for name, node in self._nodes.items()}
         return {name: self._nodes[name].command(text) for name, text in templates.items() if text}
 
     def _runnable(self, key: str) -> dict[str, str]:
