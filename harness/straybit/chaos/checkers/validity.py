@@ -31,7 +31,7 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
     if history.unsteady:
         yield f"the system was not steady before the flip: {history.unsteady[0]}"
     for doubt in history.doubts:
-        yield doubt.why
+        yield doubt.why or "the trial was disturbed, for an unknown reason"
     if _may_hide_damage(history) and not findings.is_harm_proven:
         yield f"cannot tell whether there is damage: {'; '.join(history.away)}"
     yield from _delivery_problems(findings)

@@ -215,7 +215,8 @@ class Trial(StoreTrial):
                     FlipIdError,
                     BackendError,
                 ) as error:  # a node may have crashed
-                    self.doubt(str(error) if isinstance(error, FlipIdError) else error.reason)
+                    reason = "" if isinstance(error, FlipIdError) else error.reason
+                    self.doubt(reason or str(error))
                     self.revert()
                 self.recover()
                 self.finish()

@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from straybit import BitFlip, InvalidTrial, TrialFailed
+from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import UnknownCheckError
+from straybit.chaos.trial.fault_driver import FaultDriver
 from straybit.chaos.trial.states import Unreadable
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import replay_command
@@ -887,3 +889,17 @@ def test_every_link_with_a_flip_is_driven(shop):
     with Trial(shop, FLIP, other, budgets=BUDGETS) as one:
         one.expect_outcome("MASKED")
     assert [receipt.flip for receipt in one.record.receipts] == [str(FLIP), str(other)]
+
+
+@pytest.mark.parametrize("message", ["the disk agent has exited", ""])
+def test_a_round_that_the_engine_breaks_off_proves_nothing(shop, monkeypatch, message):
+    """Its first fault was delivered and did no harm, but the rest of its plan has not run."""
+
+    def fail(*_, **__):
+        raise EngineError(message)
+
+    monkeypatch.setattr(FaultDriver, "finish_plan", fail)
+    round_ = trial(shop)
+    round_.play_round(watch_s=0.1)
+    assert round_.record.outcome == "INVALID"
+    assert round_.record.why == (message or "the trial was disturbed, for an unknown reason")
