@@ -8,7 +8,7 @@ from drafting import prepare
 
 from straybit import Compose
 from straybit.backends.clock import LIVE
-from straybit.stores.kafka.driver import GroupMember
+from straybit.stores.kafka.consumer import GroupMember
 from straybit.targets.start import start_target
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
@@ -23,7 +23,7 @@ def test_a_kafka_consumer_with_a_pattern_stops_the_writes(project):
         assert store.room.review() == ""
         with store.connection("a") as driver:
             topic = store.topics.ensure(driver)
-            with closing(Mirror(driver.node, topic, timeout_ms=10_000)) as mirror:
+            with closing(Mirror.through(driver.node, topic, timeout_ms=10_000)) as mirror:
                 mirror._consumer.unsubscribe()
                 mirror._consumer.subscribe(pattern=".*")
 
