@@ -45,13 +45,13 @@ def replicas(clock):
     return nodes
 
 
-def store_of(nodes, *, kinds=None, name="memory", **facts):
+def store_of(nodes, *, kinds=None, name="memory", adapter=ClientConnection, **facts):
     """Return these clients as a store that x-straybit could describe."""
     clients = dict(zip(NODES, nodes, strict=True))
     return Store(
         name,
         {node: kinds or kinds_of(client) for node, client in clients.items()},
-        lambda node, _: ClientConnection(clients[node], None),
+        lambda node, _: adapter(clients[node], None),
         **facts,
     )
 

@@ -12,7 +12,7 @@ from straybit.chaos.history.operations import Put, TrialStage
 from straybit.chaos.storm.coverage import describe_storm
 from straybit.chaos.workload import archive
 from straybit.chaos.workload.stores.client import ClientConnection
-from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.connection import Kind, LeaderQuery
 from straybit.chaos.workload.stores.load import Load
 
 from .memory import IDS, NODES, as_workload, replicas
@@ -187,15 +187,15 @@ def electing(simulated, monkeypatch):
     nodes = replicas(simulated.clock)
     leaders = [NODES[0]]
 
-    def require_leader(connection):
-        for period in tuple(simulated._fault_log.active.values()):
-            if period.services == (leaders[-1],) and simulated.clock.now() > period.began + 2:
-                leaders.append(NODES[NODES.index(leaders[-1]) - 1])
-        if NODES[nodes.index(connection._client)] != leaders[-1]:
-            raise OSError("a follower")
+    class Electing(ClientConnection, LeaderQuery):
+        def require_leader(self):
+            for period in tuple(simulated._fault_log.active.values()):
+                if period.services == (leaders[-1],) and simulated.clock.now() > period.began + 2:
+                    leaders.append(NODES[NODES.index(leaders[-1]) - 1])
+            if NODES[nodes.index(self._client)] != leaders[-1]:
+                raise OSError("a follower")
 
-    monkeypatch.setattr(ClientConnection, "require_leader", require_leader)
-    with as_workload(simulated, nodes, kinds=IDS | {Kind.LEADER}):
+    with as_workload(simulated, nodes, kinds=IDS | {Kind.LEADER}, adapter=Electing):
         monkeypatch.setattr(simulated._site, "stores", simulated._workloads.stores)
         yield
 
