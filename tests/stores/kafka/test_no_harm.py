@@ -8,7 +8,7 @@ from drafting import prepare
 
 from straybit import Compose
 from straybit.backends.clock import LIVE
-from straybit.stores.kafka.consumer import GroupMember
+from straybit.stores.kafka.driver import GroupMember
 from straybit.targets.start import start_target
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
