@@ -55,9 +55,11 @@ def test_secrets_of_an_env_file_are_masked_under_any_name(tmp_path, monkeypatch)
     """The compose file passes the secret on as MOTTO, and a service logs only its value."""
     (tmp_path / ".env").write_text("API_TOKEN=lemon-tree-47\n")
     model = {"name": "shop", "services": {"web": {"environment": {"MOTTO": "lemon-tree-47"}}}}
-    module = "straybit.targets.compose.containers.application"
-    monkeypatch.setattr(f"{module}.compose_version", Mock())
-    monkeypatch.setattr(f"{module}.ask_docker", Mock(return_value=json.dumps(model)))
+    module = "straybit.targets.compose"
+    monkeypatch.setattr(f"{module}.containers.application.compose_version", Mock())
+    monkeypatch.setattr(
+        f"{module}.description.asking.ask_docker", Mock(return_value=json.dumps(model))
+    )
     Application(Mock(containers=lambda _: []), [str(tmp_path / "compose.yaml")])
     record(tmp_path, Route("19.99", (hop(NOTICED, noticed_by="web: bad lemon-tree-47"),)))
     assert '"web: bad ***"' in (tmp_path / "way.json").read_text()
