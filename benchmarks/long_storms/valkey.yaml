@@ -5,6 +5,7 @@ x-node: &node
   configs: [{source: start, target: /start.sh}]
   dns: 127.0.0.1
   init: true
+  volumes: [/data]
 
 services:
   valkey-1: {<<: *node, hostname: valkey-1, networks: {default: {ipv4_address: 10.231.7.11}}}

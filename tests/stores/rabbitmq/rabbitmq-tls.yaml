@@ -1,7 +1,7 @@
-# RabbitMQ 3 with only TLS. The login and the virtual host are in its configuration file.
+# RabbitMQ with only TLS. The login and the virtual host are in its configuration file.
 services:
   rabbit:
-    image: straybit-store:rabbitmq3
+    image: straybit-store:rabbitmq
     volumes: ["./tls:/tls:ro"]
     configs: [{source: server, target: /etc/rabbitmq/rabbitmq.conf}]
     dns: 127.0.0.1

@@ -10,9 +10,11 @@ x-node: &node
   dns: 127.0.0.1
 
 services:
-  rabbit-1: {<<: *node, hostname: rabbit-1}
-  rabbit-2: {<<: *node, hostname: rabbit-2}
-  rabbit-3: {<<: *node, hostname: rabbit-3}
+  rabbit-1: {<<: *node, hostname: rabbit-1, volumes: ["data-1:/var/lib/rabbitmq"]}
+  rabbit-2: {<<: *node, hostname: rabbit-2, volumes: ["data-2:/var/lib/rabbitmq"]}
+  rabbit-3: {<<: *node, hostname: rabbit-3, volumes: ["data-3:/var/lib/rabbitmq"]}
+
+volumes: {data-1: {}, data-2: {}, data-3: {}}
 
 configs:
   peers:

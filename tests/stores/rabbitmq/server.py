@@ -5,19 +5,19 @@ import os
 import subprocess
 import warnings
 from contextlib import contextmanager
-from pathlib import Path
 
 import pika
-from brokers import FRUGAL, rabbitmq_program, rabbitmq_variables, running
-from servers import free_port, program
+from brokers import FRUGAL, rabbitmq_variables, running
+from servers import free_port
 
+from .._contract.programs import from_conda
 from .._contract.server import HOST, NAMES, MessageServer, Stored
 
 COOKIE = "straybit"
 
 _NODE_NAME = "RABBITMQ_NODENAME"
 # These are evaluated with erl_call, since rabbitmqctl takes a second to start.
-_IS_READY = "rabbit:is_running() andalso length(rabbit_nodes:all_running()) == 2"
+_IS_READY = "rabbit:is_running() andalso length(rabbit_nodes:list_running()) == 2"
 _NAMES = "[binary_to_list(Name) || {resource, _, queue, Name} <- rabbit_amqqueue:list_names()]"
 _LEADER = """
 case rabbit_amqqueue:lookup(rabbit_misc:r(<<"/">>, queue, <<"{name}">>)) of
@@ -30,13 +30,15 @@ class Rabbitmq(MessageServer):
     kind = "rabbitmq"
 
     def start(self):
+        prefix = from_conda("rabbitmq-server=4.2.5")
+        self._erlang, scripts = prefix / "lib/erlang/bin", prefix / "lib/rabbitmq/sbin"
         epmd_port = free_port()
         ports = {name: free_port() for name in NAMES}
         variables = {
             name: rabbitmq_variables(self.folder / name, port, epmd_port=epmd_port)
             for name, port in ports.items()
         }
-        epmd = running([program("epmd", "erlang-base")], epmd_port, variables["a"])
+        epmd = running([str(self._erlang / "epmd")], epmd_port, variables["a"])
         self.cleanup.enter_context(epmd)
 
         lines = ["cluster_formation.peer_discovery_backend = classic_config"]
@@ -52,11 +54,11 @@ class Rabbitmq(MessageServer):
             own = {**variables[name], "RABBITMQ_CONFIG_FILE": str(config)}
             own["RABBITMQ_SCHEDULER_BIND_TYPE"] = "u"  # or both would be bound to the first core
             own["RABBITMQ_CTL_ERL_ARGS"] = f"-kernel inet_dist_use_interface {{127,0,0,1}} {FRUGAL}"
-            self.add_node(name, port, [rabbitmq_program("rabbitmq-server")], **own)
+            own["PATH"] = f"{scripts}:{self._erlang}:{os.environ['PATH']}"
+            self.add_node(name, port, [scripts / "rabbitmq-server"], **own)
 
     def execute(self, node, command, timeout_s):
-        scripts = Path(rabbitmq_program("rabbitmqctl")).parent
-        env = {**os.environ, **node.process.env, "PATH": f"{scripts}:{os.environ['PATH']}"}
+        env = {**os.environ, **node.process.env}
         try:
             return subprocess.check_output(
                 ["sh", "-c", command], env=env, timeout=timeout_s, text=True
@@ -66,7 +68,7 @@ class Rabbitmq(MessageServer):
 
     def _evaluate(self, node, expression):
         address = f"{HOST}:{node.process.env['RABBITMQ_DIST_PORT']}"
-        call = [program("erl_call", "erlang-base"), "-e", "-R", "-c", COOKIE, "-address", address]
+        call = [self._erlang / "erl_call", "-e", "-R", "-c", COOKIE, "-address", address]
         output = subprocess.check_output(call, input=f"{expression}.\n", text=True, timeout=60)
         return output.removeprefix("{ok, ").removesuffix("}")
 

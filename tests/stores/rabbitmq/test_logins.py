@@ -7,7 +7,7 @@ from drafting import KILL, draft_suite, write_certificates
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 
-def test_version_3_with_tls_and_a_login_in_its_file(project):
+def test_tls_and_a_login_in_its_file(project):
     """The draft finds the port, the user and the virtual host."""
     write_certificates(project.folder / "tls")
     draft_suite(project, "rabbitmq-tls", is_running=False)

@@ -1,12 +1,11 @@
 # Three Redis servers and three Sentinels, with the times of Sentinel's tutorial.
 x-node: &node
-  image: redis:7-alpine
-  working_dir: /data
-  entrypoint: redis-server --protected-mode no --appendonly yes
+  image: straybit-store:redis
+  command: --appendonly yes --replicaof redis-1 6379
   dns: 127.0.0.1
 x-sentinel: &sentinel
   <<: *node
-  entrypoint: sh /start.sh
+  command: sh /start.sh
   configs: [{source: start, target: /start.sh}]
   depends_on: [redis-1, redis-2, redis-3]
   healthcheck: # a replica that they have not met yet would miss the failover
@@ -15,12 +14,14 @@ x-sentinel: &sentinel
     start_period: 1m
 
 services:
-  redis-1: *node
-  redis-2: {<<: *node, command: --replicaof redis-1 6379}
-  redis-3: {<<: *node, command: --replicaof redis-1 6379}
+  redis-1: {<<: *node, command: --appendonly yes, volumes: ["data-1:/data"]}
+  redis-2: {<<: *node, volumes: ["data-2:/data"]}
+  redis-3: {<<: *node, volumes: ["data-3:/data"]}
   sentinel-1: *sentinel
   sentinel-2: *sentinel
   sentinel-3: *sentinel
+
+volumes: {data-1: {}, data-2: {}, data-3: {}}
 
 configs:
   start:

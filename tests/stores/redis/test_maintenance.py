@@ -2,20 +2,24 @@
 
 import pytest
 from drafted_suite import Suite, expect_verdicts
+from drafting import PASSWORD, with_images
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1500)]
 
+SPARE = (
+    f"{{<<: *node, profiles: [spare], command: --requirepass {PASSWORD} --masterauth {PASSWORD}}}"
+)
 UPGRADES = """
 from straybit import Join, RollingRestart
 
 NODES = ["primary", "replica-1", "replica-2"]
 
 def test_up(cluster):
-    with cluster.trial(RollingRestart(NODES, image="redis:7-alpine")) as trial:
+    with cluster.trial(RollingRestart(NODES, image="straybit-store:redis")) as trial:
         pass
     trial.expect_recovered()
     trial.expect_outage(at_most_s=15)
-    assert all("v=7.0" in cluster.exec(node, "redis-server --version") for node in NODES)
+    assert all("v=8.8" in cluster.exec(node, "redis-server --version") for node in NODES)
 
 def test_new_replica(cluster):
     with cluster.trial(Join("spare")) as trial:
@@ -26,7 +30,7 @@ def test_new_replica(cluster):
 
 def test_back(cluster):
     assert all("v=6.2" in cluster.exec(node, "redis-server --version") for node in NODES)
-    for image in ("redis:7-alpine", "straybit-store:redis62"):
+    for image in ("straybit-store:redis", "straybit-store:redis62"):
         with cluster.trial(RollingRestart(NODES, image=image)) as trial:
             pass
         trial.expect_recovered()
@@ -34,13 +38,13 @@ def test_back(cluster):
 
 
 def test_redis_rolls_up_but_not_back(project):
-    """Version 6.2 cannot load the snapshot of 7.0. Each test has the old cluster again."""
+    """Version 6.2 cannot load the snapshot of 8.8. Each test has the old cluster again."""
     suite = Suite(
         project,
         "redis",
-        ("redis:7-alpine", "straybit-store:redis62"),
+        ("straybit-store:redis", "straybit-store:redis62"),
         ("--appendonly yes ", ""),
-        ("\nnetworks:", "  spare: {<<: *node, profiles: [spare]}\n\nnetworks:"),
+        ("\nnetworks:", f"  spare: {SPARE}\n\nnetworks:"),
     )
     project.tests.write_text(UPGRADES)
 
@@ -52,14 +56,14 @@ def test_redis_rolls_up_but_not_back(project):
         }
     )
 
-    assert "Can't handle RDB format version 10" in output
+    assert "Can't handle RDB format version" in output
 
 
 SHARDS = """
 x-node: &node
-  image: redis:7-alpine
-  working_dir: /data
-  command: redis-server --cluster-enabled yes --appendonly yes --protected-mode no
+  image: straybit-store:redis
+  volumes: [/data]
+  command: redis-server --cluster-enabled yes --appendonly yes
   dns: 127.0.0.1
 services:
   node-1: *node
@@ -104,7 +108,7 @@ def test_new_replica(cluster):
 
 def test_a_node_leaves_a_redis_cluster_only_after_its_slots(project):
     """A new replica then owes the writes of the shard that it follows."""
-    project.compose_file.write_text(SHARDS)
+    project.compose_file.write_text(with_images(SHARDS))
     project.init()
     project.tests.write_text(LEAVING)
 

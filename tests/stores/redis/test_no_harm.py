@@ -22,8 +22,8 @@ def remarks_of_trial(cluster, seconds=2):
 
 def test_a_cache_evicts_no_key_of_the_user(project):
     """A trial without room has no verdict."""
-    command = "redis-server --protected-mode no --appendonly yes --maxmemory-policy allkeys-lru"
-    service = {"image": "redis:7-alpine", "working_dir": "/data", "command": command}
+    command = "redis-server --appendonly yes --maxmemory-policy allkeys-lru"
+    service = {"image": "straybit-store:redis", "command": command}
     with start_driven(project, service, kind="redis") as system:
         cluster = cluster_of(system)
         cluster.exec("db", "redis-cli config set maxmemory 4mb")
@@ -38,7 +38,7 @@ def test_a_cache_evicts_no_key_of_the_user(project):
 
 def test_the_load_stays_below_the_memory_of_a_container(project):
     """The kernel would kill Redis, which has no limit of its own."""
-    service = {"image": "redis:7-alpine", "command": "redis-server --protected-mode no"}
+    service = {"image": "straybit-store:redis"}
     with start_driven(project, service | {"mem_limit": "32m"}, kind="redis") as system:
         remarks = remarks_of_trial(cluster_of(system))
     rate = re.search(r"only (\d+) writes a second, to stay well below mem_limit on db", remarks)

@@ -1,9 +1,9 @@
 # Three primaries and three replicas, with the settings of the cluster's tutorial.
+# Neither this file nor the image has a volume.
 x-node: &node
   image: straybit-store:valkey
   command: >-
     valkey-server --port 7000 --cluster-enabled yes --cluster-node-timeout 5000 --appendonly yes
-    --protected-mode no
   dns: 127.0.0.1
 
 services:
