@@ -10,6 +10,7 @@ from straybit.exports import MODULE_OF
 if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
     from straybit.chaos.errors import CommandError, InvalidTrial, TrialFailed
+    from straybit.chaos.faults.down_and_up import DownAndUp
     from straybit.chaos.faults.empty_disk import EmptyDisk
     from straybit.chaos.faults.faulty_balancer import FaultyBalancer
     from straybit.chaos.faults.flips import BitFlip, Toxic
@@ -52,6 +53,7 @@ __all__ = [
     "Cluster",
     "CommandError",
     "Compose",
+    "DownAndUp",
     "EmptyDisk",
     "FaultyBalancer",
     "Flip",

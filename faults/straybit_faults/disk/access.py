@@ -19,6 +19,7 @@ from straybit_faults.disk.folders import MAX_INSPECTED_ENTRIES, inspect_mount, k
 from straybit_faults.disk.protocol import VOLUMES
 
 _ENGINES_INIT = "docker-init"
+_LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 class Credentials(NamedTuple):
@@ -53,22 +54,31 @@ def _statuses_in(proc: Path) -> Iterator[tuple[str, dict[str, list[str]]]]:
         yield file.parent.name, {name: value.split() for name, _, value in fields}
 
 
-def may_write(path: Path, credentials: Credentials) -> bool:
-    """Return whether they may change a file, or anything in a folder. A large folder counts.
-
-    This changes the real ids of this process, which are those that access(2) checks.
-    """
+def act_as(credentials: Credentials) -> None:
+    """Change the real ids of this process, which are those that access(2) checks."""
     os.setgroups(credentials.groups)
     os.setresgid(credentials.group, -1, -1)
     os.setresuid(credentials.user, -1, -1)
-    libc = ctypes.CDLL(None, use_errno=True)
+
+
+def is_writable(path: Path) -> bool:
+    """Return whether the real user may write to a path, but for a read-only mount."""
+    # Linux only complains of such a mount once the permissions have passed.
+    return _LIBC.access(bytes(path), os.W_OK) == 0 or ctypes.get_errno() == errno.EROFS
+
+
+def may_write(path: Path, credentials: Credentials) -> bool:
+    """Return whether they may change a file, or anything in a folder. A large folder counts.
+
+    This process goes on to `act_as` them.
+    """
+    act_as(credentials)
     for count, entry in enumerate(itertools.chain([path], path.rglob("*"))):
         if count > MAX_INSPECTED_ENTRIES:
             return True
         if entry.is_symlink() or not (entry.is_dir() or entry.is_file()):
             continue
-        # Linux only complains of a read-only mount once the permissions have passed.
-        if libc.access(bytes(entry), os.W_OK) == 0 or ctypes.get_errno() == errno.EROFS:
+        if is_writable(entry):
             return True
     return False
 

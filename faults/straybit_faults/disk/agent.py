@@ -7,6 +7,7 @@ It can only read a folder of the host.
 from __future__ import annotations
 
 import itertools
+import re
 from pathlib import Path
 
 import msgspec
@@ -36,11 +37,8 @@ class DiskAgent:
         match request:
             case protocol.CheckPath(mounts, pattern):
                 refuse_links(self._volumes, mounts, pattern)
-            case protocol.FindFiles(mounts, data):
-                files = [file for file in self._files(mounts) if file.search([data])]
-                return [protocol.StoredFile(file.path, file.status.st_size) for file in files]
-            case protocol.FindMatches(mounts, pattern):
-                return find_matches(self._files(mounts), pattern)
+            case protocol.FindFiles() | protocol.FindMatches() | protocol.FindPaths():
+                return self._search(request)
             case protocol.DamageFile():
                 return self._damage(request)
             case protocol.InspectFile(number):
@@ -53,6 +51,20 @@ class DiskAgent:
             case _:
                 self._work_on_snapshot(request)
         return None
+
+    def _search(
+        self, request: protocol.FindFiles | protocol.FindMatches | protocol.FindPaths
+    ) -> object:
+        files = self._files(request.mounts)
+        match request:
+            case protocol.FindFiles(_, data):
+                files = [file for file in files if file.search([data])]
+                return [protocol.StoredFile(file.path, file.status.st_size) for file in files]
+            case protocol.FindMatches(_, pattern):
+                return find_matches(files, pattern)
+            case protocol.FindPaths(_, pattern):
+                matches = (re.match(pattern, file.path) for file in files)
+                return sorted({match[0] for match in matches if match})
 
     def _work_on_mount(self, request: protocol.CopyMount | protocol.InspectMount) -> object:
         path = self._volumes / request.name

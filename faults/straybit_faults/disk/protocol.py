@@ -122,6 +122,13 @@ class FindMatches(_Request, frozen=True):
     pattern: str
 
 
+class FindPaths(_Request, frozen=True):
+    """List the different matches of a regular expression at the start of the paths of files."""
+
+    mounts: NodeMounts
+    pattern: str
+
+
 class DamageFile(_Request, frozen=True, kw_only=True):
     """Damage one file, and watch it.
 
@@ -173,6 +180,7 @@ DiskRequest = (
     | CheckPath
     | FindFiles
     | FindMatches
+    | FindPaths
     | DamageFile
     | InspectFile
     | StopWatching

@@ -8,7 +8,7 @@ from typing import Any, overload
 
 from straybit.backends import BackendError
 from straybit.chaos.by_hand import ManualFaults
-from straybit.chaos.errors import CommandError, UnsupportedError
+from straybit.chaos.errors import CommandError, UndescribedError, UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.faults.host_faults import Kill, Pause
 from straybit.chaos.faults.partition import Isolate, Partition
@@ -310,13 +310,24 @@ class Cluster:
         """Stop a service, whatever its state, and start it again with the same data."""
         self._by_hand.restart(name)
 
-    def missing_permission(self, *nodes: str) -> str:
+    def missing_permission(self, *nodes: str | FaultValue) -> str:
         """Return why straybit may not damage the volumes, with the line that allows it; or "".
 
         Without that permission, a fault of a disk is an error. Pass this to `pytest.skip` instead.
         With `nodes` or groups, it also says if their data is in a folder that was not copied.
+        With a fault instead, it says why that would be refused.
         """
-        return self._site.disks.missing_permission(self._site.single_nodes(nodes))
+        names = [node for node in nodes if isinstance(node, str)]
+        faults = [node for node in nodes if not isinstance(node, str)]
+        try:
+            bind_plan(faults, self._site)
+        except UndescribedError:  # the plugin names such a service as untested
+            raise
+        except UnsupportedError as error:
+            return str(error)
+        if faults and not names:
+            return ""
+        return self._site.disks.missing_permission(self._site.single_nodes(names))
 
     def leader(self, store: str | None = None) -> str:
         """Return the node that leads, as its driver or the command `leader` of x-straybit says.

@@ -1,4 +1,4 @@
-"""What a kind of target can do for an operator: other images, and nodes that come and go."""
+"""What a kind of target can do for an operator: new containers, and nodes that come and go."""
 
 from __future__ import annotations
 
@@ -7,13 +7,32 @@ from contextlib import AbstractContextManager
 from typing import Protocol
 
 from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.history.records import Diagnosis
 
 
-class ImageChange(Protocol):
-    """Another image for some nodes, until the end of the test. Methods raise InvalidTrial."""
+class NewContainers(Protocol):
+    """New containers for some nodes, until the end of the test. Methods raise InvalidTrial."""
 
     def prepare(self) -> None:
         """Put the cluster on disks that may be harmed. Raises FlipIdError, too."""
+
+    @property
+    def diagnosis(self) -> Diagnosis | None:
+        """Which data they have not got, if any. Ask after the last start."""
+
+
+class Recreation(NewContainers, Protocol):
+    """They replace all the old ones at once."""
+
+    def stop(self) -> None:
+        """Stop the nodes cleanly."""
+
+    def start(self) -> None:
+        """Start them in their new containers, unless that has happened."""
+
+
+class ImageChange(NewContainers, Protocol):
+    """They have another image, and replace the old ones in turn."""
 
     def stage(self, node: str) -> bool:
         """Get ready while the node still runs. Return whether the image is new to it."""
@@ -69,6 +88,10 @@ class Maintenance:
 
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> ImageChange:
         """Return an upgrade of these nodes."""
+        raise _needs_containers(fault)
+
+    def recreation(self, nodes: Sequence[str], fault: str) -> Recreation:
+        """Return what `docker compose down` and `up` do to these nodes."""
         raise _needs_containers(fault)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> Arrival:

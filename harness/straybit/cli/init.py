@@ -108,7 +108,7 @@ def _draft_suite(folder: Path, file: Path) -> None:
             raise ValueError(
                 "Nothing was written, because no test fits. If the services talk to each other, "
                 "try again while the application is in use. For a single server that straybit "
-                "does not know, add `write` and `read` to x-straybit, and give it a volume."
+                "does not know, add `write` and `read` to x-straybit."
             )
 
     texts = {

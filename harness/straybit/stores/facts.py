@@ -144,6 +144,8 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Set `replicates_one_log` only if all replicas of some data apply the same writes in one order.
     Raise `recovery_budget_s` if the default timers of the store need more.
     With `can_coordinate`, other stores may elect their leaders in it.
+    `data_marker` is a pattern for a path that each of its data folders has, relative to that.
+    `folder_setting` is the option or variable that chooses this folder.
 
     The remaining facts are about its public images.
     Before a container starts, `mention` finds the store in its image's name or in its command.
@@ -177,6 +179,8 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     replicates_one_log: bool = False
     recovery_budget_s: int = RECOVERY_BUDGET_S
     can_coordinate: bool = False
+    data_marker: str = ""
+    folder_setting: str = ""
     failovers: tuple[FailoverMode, ...] = ()
     weaknesses: tuple[Weakness, ...] = ()
     full_copy: FullCopyFacts | None = None

@@ -36,7 +36,7 @@ def test_disks(cluster, monkeypatch):
 
     def interrupt():
         if {kills_guardian}:
-            cluster._site.disks.system.disks._guardian._process.kill()
+            cluster._site.disks.system.disks.guardian._process.kill()
         os.kill(os.getpid(), {number})
 
     AgentProcess._exchange = interrupt_request

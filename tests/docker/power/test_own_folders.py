@@ -1,8 +1,10 @@
 """A service whose data is discarded writes to no folder and no file of the user's."""
 
 import socket
+import subprocess
 
 import pytest
+from servers import program
 
 from straybit import BitRot, EmptyDisk, PowerLoss, RollingRestart
 from straybit.backends.containers.engine import ask_docker
@@ -119,3 +121,25 @@ def test_a_folder_of_another_user_is_no_obstacle(start, compose_file, own, up):
     (own / "settings/start.sh").chmod(0o666)
     with pytest.raises(UnsupportedError, match="a can write to /settings"):
         cluster.trial(PowerLoss("a"))
+
+
+@pytest.fixture
+def shared(own, tmp_path):
+    """Those files as Docker Desktop shares them: each user sees them as their own."""
+    folder = tmp_path / "shared"
+    folder.mkdir()
+    subprocess.run([program("bindfs", "bindfs"), "--mirror=root:nobody", own, folder], check=True)
+    yield folder
+    subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+def test_a_copy_is_as_writable_as_its_original(shared, start, compose_file, own):
+    """This node never runs as root, so it cannot take a copy over by itself."""
+    volumes = [*mounts(shared, "data", "state", "new"), *mounts(own, "settings")]
+    node = NODE | {"user": "nobody", "volumes": volumes}
+    cluster = start(compose_file({"a": node}, copy_mounts={"a": ["/data"]}, **IDS))
+
+    writable = cluster.exec("a", "find /data /state /new /settings -writable")
+
+    assert writable.split() == ["/data", "/data/ids", "/state", "/new"]
+    assert (own / "data/ids").read_text() == "own\n"

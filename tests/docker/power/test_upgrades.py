@@ -19,9 +19,13 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 IMAGES = {
     "old": 'ENV VERSION=1 COLOUR=red\nCMD ["sleep", "1000"]',
     "new": 'ENV VERSION=2 COLOUR=blue\nCMD ["sleep", "2000"]',
+    "old-volume": 'VOLUME /data\nCMD ["sleep", "1000"]',
+    "new-volume": 'VOLUME /data\nCMD ["sleep", "2000"]',
+    "without-volume": 'RUN mkdir /data\nCMD ["sleep", "3000"]',
     "broken": 'CMD ["sh", "-c", "echo the format is unknown; exit 3"]',
     "rewriting": 'ENTRYPOINT ["sh", "-c", "echo 0 >/data/price; sync /data/price; sleep 1000"]',
 }
+MAC = "02:00:00:00:00:2a"
 IDS = {"write": {"nodes": "echo $$ID >>/data/ids"}, "read": {"nodes": "cat /data/ids"}}
 
 
@@ -46,28 +50,43 @@ def test_only_the_image_changes_and_only_for_one_test(start, compose_file, proje
         "volumes": ["/data"],
         "environment": {"COLOUR": "red"},
         "configs": [{"source": "motto", "target": "/etc/shop/motto"}],
-        "networks": {"default": {}, "back": {"aliases": ["vault"]}},
+        "networks": {"default": {}, "back": {"aliases": ["vault"], "mac_address": MAC}},
     }
     file = compose_file({"a": node}, healthy={"a": "true"}, **IDS)
     model = json.loads(file.read_text()) | {"configs": {"motto": {"content": "cheap"}}}
     model["networks"]["back"] = {"internal": True}
     file.write_text(json.dumps(model))
     cluster = start(file, budget_s=20)
-    identity = f"hostname; cat /etc/shop/motto; getent hosts vault; getent hosts {project}-a-1"
+    identity = f"cat /etc/shop/motto; getent hosts vault; getent hosts {project}-a-1"
     version = "echo $VERSION $COLOUR $(tr -cd 0-9 </proc/1/cmdline)"
     cluster.exec("a", "echo own >/tmp/layer; echo 19.99 >/data/price")
     before, names = containers_of(project), cluster.exec("a", identity)
+    host_name = cluster.exec("a", "hostname")
 
     with cluster.trial(RollingRestart("a", image=image("new"))) as trial:
         pass
     trial.expect_recovered()
     assert cluster.exec("a", identity) == names
+    assert cluster.exec("a", "hostname") != host_name
+    assert MAC in cluster.exec("a", "cat /sys/class/net/*/address")
     assert cluster.exec("a", f"{version}; rm /data/price").split() == ["2", "red", "2000"]
 
     restore_volumes(cluster)
     assert containers_of(project) == before
     output = cluster.exec("a", f"{version}; cat /tmp/layer /data/price")
     assert output.split() == ["1", "red", "1000", "own", "19.99"]
+
+
+def test_an_anonymous_volume_is_kept_only_if_the_new_image_declares_it(start, compose_file):
+    """Compose does the same."""
+    node = {"image": image("old-volume"), "init": True}
+    cluster = start(compose_file({"a": node}, healthy={"a": "true"}, **IDS), budget_s=5)
+    cluster.trial(RollingRestart("a", image=image("new-volume"))).play()
+
+    trial = cluster.trial(RollingRestart("a", image=image("without-volume")))
+    with pytest.raises(TrialFailed, match="missing on a"):
+        trial.play()
+    assert "/data, in an anonymous volume" in trial.history.faults[0].diagnosis.cause
 
 
 @pytest.mark.parametrize("policy", ["no", "always"])
@@ -134,7 +153,7 @@ def test_upgrade(cluster):
         result = step(*arguments)
         if next(calls) == {call}:
             if {kills_guardian}:
-                cluster._site.disks.system.disks._guardian._process.kill()
+                cluster._site.disks.system.disks.guardian._process.kill()
             os.kill(os.getpid(), {number})
         return result
 

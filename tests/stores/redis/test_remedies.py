@@ -1,7 +1,7 @@
 """Each remedy that a failure of Redis names turns its drafted test green."""
 
 import pytest
-from drafted_suite import MOUNT_CERTIFICATES, Suite, remedies_in
+from drafted_suite import Suite, expect_verdicts, remedies_in
 from drafting import FAILOVER, KILL, POWER, WRITE
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
@@ -18,7 +18,7 @@ def test_redis_needs_its_file_a_sync_and_tls(project):
     """They are for a kill, a power failure and a flipped bit."""
     suite = Suite(project, "redis", ("--appendonly yes", "--appendonly no"))
     output = suite.expect({KILL: "failed .* acknowledged writes are missing on"})
-    assert "`--appendonly yes`" in remedies_in(output)
+    assert "`--appendonly yes" in remedies_in(output)
 
     suite.change(("--appendonly no", "--appendonly yes"))
     output = suite.expect({KILL: "passed MASKED", POWER: LOST, WRITE: "failed SILENT .*changed on"})
@@ -26,7 +26,7 @@ def test_redis_needs_its_file_a_sync_and_tls(project):
     assert "tls-replication yes" in remedies_in(output)
 
     suite.change(
-        MOUNT_CERTIFICATES,
+        (':/data"', ':/data", "./tls:/tls:ro"'),
         ("--masterauth", f"--appendfsync always {TLS} --masterauth"),
         ("6379", "6380"),
     )
@@ -48,3 +48,23 @@ def test_the_writes_of_other_shards_are_no_failover(project):
     partial_coverage = ("--port", "--cluster-require-full-coverage no --port")
     suite = Suite(project, "valkey-cluster", partial_coverage)
     assert "two replicas" in remedies_in(suite.expect({FAILOVER: LOST}))
+
+
+def test_a_kill_during_a_slow_sync_loses_writes(project):
+    """This Redis has its append-only file, so the advice must not end there."""
+    source = "#include <unistd.h>\nint fdatasync(int fd) { usleep(1900000); return fsync(fd); }"
+    (project.folder / "slow.c").write_text(source)
+    project.run("cc -shared -fPIC -o slow.so slow.c")
+    service = {
+        "image": "straybit-store:redis",
+        "command": "--appendonly yes",
+        "environment": {"LD_PRELOAD": "/slow.so"},
+        "volumes": ["./slow.so:/slow.so:ro"],
+    }
+    project.write({"cache": service})
+    project.init()
+
+    output = expect_verdicts(project, {KILL: LOST}, "--straybit-budgets=recovered=10s")
+
+    assert "during a slow sync" in output
+    assert "--appendfsync always" in remedies_in(output)

@@ -113,6 +113,8 @@ class Config(_Record, frozen=True):
 
     image: str = ""
     hostname: str = ""
+    user: str = ""
+    labels: dict[str, str] = {}
     working_dir: str = ""
     env: tuple[str, ...] = ()
     entrypoint: tuple[str, ...] | str = ()
@@ -128,6 +130,11 @@ class Config(_Record, frozen=True):
         """The value of each variable."""
         assignments = (text.partition("=") for text in self.env)
         return {variable: value for variable, _, value in assignments}
+
+    @property
+    def starts_as_root(self) -> bool:
+        """Whether its first process is root's. That may change to another user."""
+        return self.user.partition(":")[0] in ("", "0", "root")
 
     @property
     def command(self) -> tuple[str, ...]:

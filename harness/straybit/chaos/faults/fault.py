@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 
 from straybit.chaos.disks import FileDamage
-from straybit.chaos.history.records import FaultPeriod, ProbeResult
+from straybit.chaos.history.records import Diagnosis, FaultPeriod, ProbeResult
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.target import Time
@@ -133,6 +133,10 @@ class Fault(ABC):
     def explain_doubt(self) -> str:
         """Return why the absence of harm would prove nothing, in spite of the receipt."""
         return ""
+
+    def diagnose(self) -> Diagnosis | None:
+        """Return what it has shown to be wrong with the set-up, which would explain any harm."""
+        return None
 
     def explain_miss(self) -> str:
         """Return why there is no receipt."""

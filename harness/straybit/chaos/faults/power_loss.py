@@ -78,7 +78,8 @@ class _Cut(DiskEvent):
             if path := disks.find_elsewhere(node, pattern):
                 self.doubt = (
                     f"{node} keeps the workload's data in {path}, which is in no volume, "
-                    "and so survives every power failure. Give that folder a volume"
+                    "and so survives every power failure. Give that folder a volume, "
+                    "or list it in `add_volumes`"
                 )
 
     def _is_replica(self, node: str) -> bool:

@@ -8,6 +8,7 @@ import msgspec
 
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.host_faults import CleanStop, Restart
+from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.site import Site
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.chaos.workload.stores.leader import ask_for_leaders
@@ -107,6 +108,10 @@ class _Turn(CleanStop):
 
     def quote_log(self) -> str:
         return self._site.maintenance.quote_log(self._node)
+
+    def diagnose(self) -> Diagnosis | None:
+        upgrade = self._roll.upgrade
+        return None if upgrade is None else upgrade.diagnosis
 
     def explain_doubt(self) -> str:
         roll = self._roll

@@ -28,6 +28,13 @@ AUDIT_PROBE = "read"
 """The name of the probe that reads all writes of the workload."""
 
 
+class Diagnosis(msgspec.Struct, frozen=True):
+    """A flaw in the set-up that a fault has shown, and what corrects it."""
+
+    cause: str
+    remedy: str
+
+
 class FaultPeriod(msgspec.Struct, kw_only=True):
     """One fault from its beginning to its end. `Fault` describes the members that it has, too."""
 
@@ -52,6 +59,7 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     """What it has done to a disk."""
     doubt: str = ""
     """Why the absence of harm would prove nothing."""
+    diagnosis: Diagnosis | None = None
 
 
 class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -389,6 +389,7 @@ class Observer:
         self.fetch_all()
         for fault, period in self._periods.items():
             period.effect, period.doubt = fault.describe_effect(), fault.explain_doubt()
+            period.diagnosis = fault.diagnose()
         if history.exits or any(probes.problems for probes in history.probes[-1:]):
             self.fetch_last_output()
         history.ended = self.subject.clock.now()

@@ -14,7 +14,13 @@ from straybit_faults.wire import Direction
 MAX_NAMED_SERVICES = 2
 MAX_NAMED_FAULTS = 3
 
-_NOUNS = {"Kill": "kill", "Restart": "restart", "Pause": "pause", "PowerLoss": "power failure"}
+_NOUNS = {
+    "Kill": "kill",
+    "Restart": "restart",
+    "Pause": "pause",
+    "PowerLoss": "power failure",
+    "DownAndUp": "replacement",
+}
 """The kinds of fault that have a period for each node, and are named together."""
 _CORRUPTING_TOXICS = {"bitflip": "bit flip", "setbyte": "changed byte"}
 

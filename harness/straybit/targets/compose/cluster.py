@@ -112,7 +112,9 @@ class _Volumes(Disks):
 
     def missing_permission(self, nodes: Sequence[str]) -> str:
         disks = self.system.disks
-        return disks.missing_copy(*map(container_of, nodes)) or disks.missing_permission()
+        names = list(map(container_of, nodes))
+        not_in_volume = disks.missing_copy(*names) or disks.missing_volume(*names)
+        return not_in_volume or disks.missing_permission()
 
     @property
     def needs_restore(self) -> bool:

@@ -1,4 +1,4 @@
-"""Start an application for a run: on copies of its folders with data, and without update checks."""
+"""Start an application for a run: with its data in new volumes, and without update checks."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from straybit.targets.compose.containers.programs import guess_store
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.copy_plan import CopyPlan, Points
 from straybit.targets.compose.disks.folder_copies import FolderCopies
+from straybit.targets.compose.disks.volumes import unmounted
 
 
 def launch(
@@ -49,6 +50,12 @@ def launch(
         services: dict[str, dict[str, Any]] = defaultdict(dict)
         for service, mounts in copies.mounts().items():
             services[service]["volumes"] = mounts
+        for service, container in containers.items():
+            copies.grant_access(service, container)
+            for point in unmounted(hints.add_volumes.get(service, ()), container):
+                say(f"Giving {service} a temporary volume at {point}, for the tests of disks.")
+                mount = {"type": "volume", "target": point.replace("$", "$$")}
+                services[service].setdefault("volumes", []).append(mount)
         for service, store in guesses.items():
             if unset := store.offline.keys() - containers[service].config.environment.keys():
                 services[service]["environment"] = {name: store.offline[name] for name in unset}

@@ -87,6 +87,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `keeps_data_for` is the age, such as `40s`, from which the ids of `write` may expire.
     `stores` has the stores that straybit has a driver for, by their names.
     `copy_mounts` has the mount points of each service whose folders are replaced by copies.
+    `add_volumes` has the folders of each service that get a temporary volume, if they have none.
     With `only_checks`, other complaints in a log are no detections, even without any `checks`.
     """
 
@@ -114,6 +115,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     delete: dict[str, str] = {}
     stores: dict[str, StoreSettings] = {}
     copy_mounts: dict[str, tuple[str, ...]] = {}
+    add_volumes: dict[str, tuple[str, ...]] = {}
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -182,6 +184,7 @@ _EXAMPLES = {
     "delete": "{nodes: COMMAND $$KEY}",
     "stores": stores.EXAMPLE,
     "copy_mounts": "{db: [/data]}",
+    "add_volumes": "{db: [/data]}",
 }
 """The form of each key's value, for error messages."""
 
@@ -194,6 +197,7 @@ _OTHER_KEYS_BY_SERVICE = (
     "exclude",
     "may_restore",
     "copy_mounts",
+    "add_volumes",
 )
 """The keys that name services, apart from commands and `stores`."""
 
@@ -248,10 +252,8 @@ def _combine(model: Model, overrides: Hints) -> Hints:
         delete=_by_service(in_file.delete, groups),
         leader=_by_service(in_file.leader, groups),
         stores=stores.with_services(in_file.stores, groups),
-        copy_mounts={
-            service: tuple(point.rstrip("/") for point in points)
-            for service, points in _by_service(in_file.copy_mounts, groups).items()
-        },
+        copy_mounts=_points_by_service(in_file.copy_mounts, groups),
+        add_volumes=_points_by_service(in_file.add_volumes, groups),
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
@@ -279,6 +281,15 @@ def _by_service(values: Mapping[str, T], groups: Mapping[str, Sequence[str]]) ->
         for service in groups.get(name, [name]):
             expanded[service] = values.get(service, value)
     return expanded
+
+
+def _points_by_service(
+    values: Mapping[str, Sequence[str]], groups: Mapping[str, Sequence[str]]
+) -> dict[str, tuple[str, ...]]:
+    return {
+        service: tuple(point.rstrip("/") for point in points)
+        for service, points in _by_service(values, groups).items()
+    }
 
 
 def ignored_hints(files: Sequence[Path]) -> Iterator[str]:
@@ -348,6 +359,10 @@ def _validate(hints: Hints, model: Model) -> None:
     _require_known(key_holders, list(model["services"]), ["s3"])
     for service, points in hints.copy_mounts.items():
         _require_bind_mounts(service, points, model["services"][service])
+    for service, points in hints.add_volumes.items():
+        if not all(point.startswith("/") for point in points):
+            message = f"add_volumes: write the whole path of a folder in {service}, such as /data."
+            raise DescriptionError(message, ["add_volumes", service])
 
 
 def _validate_patterns(hints: Hints) -> None:

@@ -10,7 +10,8 @@ from ipaddress import ip_address
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
-from straybit.backends.containers.guardian import Guardian
+from straybit.backends.containers.guardian import Guardian, Removal
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.containers.services import ComposeServices
@@ -19,15 +20,16 @@ from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedEr
 from straybit.targets.compose.disks.private_disks import PrivateDisks
 from straybit.targets.compose.disks.private_volumes import PrivateVolumes
 from straybit.targets.compose.disks.saved_volumes import SavedVolumes, agent_labels
-from straybit.targets.compose.disks.scope import RestoreScope
 from straybit.targets.compose.disks.scope_finder import (
     ScopeFinder,
     describe_missing_volume,
     why_unstoppable,
 )
+from straybit.targets.compose.disks.write_access import select_writable
 from straybit_faults.disk import protocol
 from straybit_faults.disk.protocol import NodeMounts, StoredFile
 
+_SUBSTITUTES_UNDO = "substitutes"
 _ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"
 
 
@@ -43,12 +45,14 @@ class ClusterDisks:
         self._services = services
         self._application = services.application
         self._image = image
-        self._guardian = guardian
-        self._created = created
-        self._finder = ScopeFinder(services, image, created.copies)
+        self.guardian = guardian
+        self.created = created
+        self.finder = ScopeFinder(services, image, created.copies)
         self._protection: SavedVolumes | PrivateVolumes | None = None
         self.cut_numbers = itertools.count()
         self._start_order: Sequence[str] = []
+        self._set_aside: list[str] = []
+        self._run_without_disks = f"{self._application.run_label}-substitutes"
         self.is_damaged = False
         self.disposable: set[str] = set()
         """The containers whose data a restore discards, because it is not in the user's volumes."""
@@ -62,18 +66,12 @@ class ClusterDisks:
         save_points: Callable[[], Mapping[str, str]],
     ) -> None:
         """Learn from these who depends on whom, and where data will be; see `ComposeHost`."""
-        self._finder.calls, self._finder.save_points = calls, save_points
-
-    def scope_with_copies(
-        self, stores: Collection[str]
-    ) -> tuple[RestoreScope, list[volumes.ForeignMount]]:
-        """See `ScopeFinder.with_copies`."""
-        return self._finder.with_copies(stores)
+        self.finder.calls, self.finder.save_points = calls, save_points
 
     @property
     def are_temporary(self) -> bool:
         """Whether straybit has created all containers and volumes, and removes them at the end."""
-        return self._created.are_temporary
+        return self.created.are_temporary
 
     def may_keep_data(self) -> bool:
         """Return whether anything that the nodes store can outlive this run."""
@@ -84,12 +82,12 @@ class ClusterDisks:
 
     def outlives_run(self, *names: str) -> bool:
         """Return whether what these containers have stored may still be there after the run."""
-        services, created = self._services, self._created
+        services, created = self._services, self.created
         if services.hints.may_damage:
             return True
         try:
-            self._finder.forget()
-            scope = self._finder.current()
+            self.finder.forget()
+            scope = self.finder.current()
         except BackendError:
             return True
         needed = scope.dependencies.of(names)
@@ -103,31 +101,38 @@ class ClusterDisks:
         """Return the mount points at which a container could write to what is the user's."""
         return {one.point for one in self._mounts_of_users_files([name])}
 
+    def writable_own_files(self, name: str) -> list[volumes.ForeignMount]:
+        """Return those of the user's files to which a container's processes may write now."""
+        mounts = self._mounts_of_users_files([name])
+        return select_writable(self._services, name, mounts, image=self._image)
+
     def _mounts_of_users_files(self, names: Iterable[str]) -> list[volumes.ForeignMount]:
         containers = {name: self._services.inspect(name) for name in names}
         foreign = volumes.find_foreign_mounts(self._application, containers)
-        return [one for one in foreign if not self._created.copies.include(one.mount)]
+        return [one for one in foreign if not self.created.copies.include(one.mount)]
 
     def nodes(self) -> dict[str, NodeMounts]:
         """Return the mounts of each container whose volumes a restore puts back."""
-        return self._finder.current().nodes()
+        return self.finder.current().nodes()
 
     def with_volumes(self) -> Mapping[str, NodeMounts]:
         """Return the mounts of each container that can write to a volume, of whatever kind."""
         services = self._services
         mounts = {name: volumes.mounts_of(services.inspect(name)) for name in services.names}
-        if unused := self._created.copies.others:
-            unused -= volumes.volumes_in(*self._finder.current().mounts.values())
+        if unused := self.created.copies.others:
+            unused -= volumes.volumes_in(*self.finder.current().mounts.values())
         for own in mounts.values():
             own.update({point: None for point, volume in own.items() if volume in unused})
         return {name: mounts[name] for name in mounts if volumes.volumes_in(mounts[name])}
 
+    def reading(self, names: Iterable[str]) -> AbstractContextManager[AgentContainer]:
+        """Start an agent that can only read these volumes."""
+        return closing(AgentContainer(self._image, names, labels=agent_labels(self._application)))
+
     def files_with(self, data: bytes) -> dict[str, list[StoredFile]]:
         """Return the files of each node that contain these bytes. This only reads."""
         nodes = self.with_volumes()
-        names = volumes.volumes_in(*nodes.values())
-        labels = agent_labels(self._application)
-        with closing(AgentContainer(self._image, names, labels=labels)) as agent:
+        with self.reading(volumes.volumes_in(*nodes.values())) as agent:
             return {
                 name: agent.ask(protocol.FindFiles(mounts, data), list[StoredFile])
                 for name, mounts in nodes.items()
@@ -138,8 +143,7 @@ class ClusterDisks:
         if not names:
             return set()
         request = protocol.FindMatches({f"/{name}": name for name in names}, pattern)
-        labels = agent_labels(self._application)
-        with closing(AgentContainer(self._image, names, labels=labels)) as agent:
+        with self.reading(names) as agent:
             return agent.ask(request, set[str])
 
     def require_restorable(self, *damaged: str) -> None:
@@ -152,19 +156,19 @@ class ClusterDisks:
 
     def require_all_restorable(self) -> None:
         """Refuse unless every service can be put back, for a search that may damage any."""
-        if reason := self._finder.current().why_not(*self._services.names):
+        if reason := self.finder.current().why_not(*self._services.names):
             raise VolumeRefusedError(reason)
         self.require_restorable()
 
     def missing_permission(self) -> str:
         """Return what the user has yet to allow for a restore, or an empty string."""
         return volumes.describe_missing_permission(
-            self.nodes(), created=self._created.names, may_restore=self._services.hints.may_restore
+            self.nodes(), created=self.created.names, may_restore=self._services.hints.may_restore
         )
 
     def missing_copy(self, *damaged: str) -> str:
         """Return which folder of the user's these depend on, for lack of a copy; or ""."""
-        scope = self._finder.current()
+        scope = self.finder.current()
         for one in scope.foreign_data(*damaged):
             listed = self._services.hints.copy_mounts.get(service_of(one.container), ())
             if one.point in listed:
@@ -175,9 +179,24 @@ class ClusterDisks:
                 )
         return scope.describe_exposure(*damaged)
 
+    def missing_volume(self, *damaged: str) -> str:
+        """Return which folder of `add_volumes` these depend on, and is in no volume; or ""."""
+        services = self._services
+        needed = self.finder.current().dependencies.of(damaged)
+        for name in services.names:
+            listed = services.hints.add_volumes.get(service_of(name), ())
+            missing = volumes.unmounted(listed, services.details[name])
+            if missing and service_of(name) in needed:
+                return (
+                    f"{name} has no volume at {missing[0]}, and `add_volumes` has no effect on "
+                    "containers that exist. Removing them would delete that data. So stop them, "
+                    "and set a new COMPOSE_PROJECT_NAME, with which straybit creates its own"
+                )
+        return ""
+
     def require_possible(self, *damaged: str) -> None:
         """Like `require_restorable`, but take the user's permission for granted."""
-        scope = self._finder.current()
+        scope = self.finder.current()
         if reason := self.missing_copy(*damaged) or scope.why_not(*damaged):
             raise VolumeRefusedError(reason)
         nodes = scope.nodes()
@@ -216,21 +235,20 @@ class ClusterDisks:
             self._require_restartable(users)
             with around_restart():
                 self._protect(PrivateVolumes, users)
-            self.disposable = set(self.nodes())
+            self.disposable.update(self.nodes())
 
-    def _protect(self, kind: type[SavedVolumes | PrivateVolumes], users: Iterable[str]) -> None:
+    def _protect(self, kind: type[SavedVolumes | PrivateVolumes], users: Collection[str]) -> None:
         """Interrupt the nodes to protect their volumes. No other place does so before a fault."""
         names = volumes.volumes_in(*self.nodes().values())
-        # The engine gives out the lowest free address, and peers may remember the old ones.
-        self._start_order = sorted(users, key=self._addresses)
+        self._note_start_order()
         with DeferredSignals(), ExitStack() as on_error:
             self._protection = kind(
                 self._services,
                 names,
-                users=self._start_order,
+                users=self.in_start_order(users),
                 image=self._image,
-                guardian=self._guardian,
-                created=self._created,
+                guardian=self.guardian,
+                created=self.created,
             )
             self.is_damaged |= kind is PrivateVolumes  # the nodes must always move back
             on_error.callback(self.restore)
@@ -262,8 +280,20 @@ class ClusterDisks:
             if reason := why_unstoppable(self._services, name):
                 raise VolumeRefusedError(reason)
 
+    def set_aside(self, names: Collection[str]) -> None:
+        """Note that other containers are about to take the place of these until the restore."""
+        self._note_start_order()
+        self.guardian.set_undo(_SUBSTITUTES_UNDO, [Removal(self._run_without_disks)])
+        self._set_aside += names
+        self.is_damaged = True
+
+    def _note_start_order(self) -> None:
+        """The engine gives out the lowest free address, and peers may remember the old ones."""
+        self._start_order = sorted(self._services.names, key=self._addresses)
+
     def _addresses(self, name: str) -> list[int]:
-        addresses = self._services.inspect(name).addresses
+        container = self._application.inspect(self._services.id_of(name))
+        addresses = container.addresses if container else ()
         return sorted(int(ip_address(address)) for address in addresses)
 
     # -- during and after the faults ---------------------------------------------------------------
@@ -274,6 +304,13 @@ class ClusterDisks:
         if not isinstance(self._protection, PrivateVolumes):
             raise EngineError("the volumes have been restored already")
         return self._protection.disks
+
+    @property
+    def labels(self) -> Mapping[str, str]:
+        """A container with these is removed by the restore, after `make_private` or `set_aside`."""
+        if isinstance(self._protection, PrivateVolumes):
+            return self._protection.disks.labels
+        return {RUN: self._run_without_disks, OWNER: this_owner()}
 
     @property
     def agent(self) -> AgentContainer:
@@ -294,7 +331,12 @@ class ClusterDisks:
 
     def start(self, names: Collection[str]) -> None:
         """Start those of these containers that have exited, in the order of their addresses."""
-        self._services.start_together([name for name in self._start_order if name in names])
+        self._services.start_together(self.in_start_order(names))
+
+    def in_start_order(self, names: Collection[str]) -> list[str]:
+        """Return containers in the order of their addresses before the first fault, if any."""
+        ranks = {name: rank for rank, name in enumerate(self._start_order)}
+        return sorted(set(names), key=lambda name: ranks.get(name, len(ranks)))
 
     def restore(self) -> bool:
         """Put all volumes back if one was damaged, and return whether one was.
@@ -305,13 +347,16 @@ class ClusterDisks:
         with DeferredSignals():
             self.before_restore.close()
             self.disposable = set()
-            self._finder.forget()
+            self.finder.forget()
             protection, self._protection = self._protection, None
             was_damaged, self.is_damaged = self.is_damaged, False
-            if protection is None:
-                return False
+            stopped, self._set_aside = self._set_aside, []
+            if stopped:
+                self.guardian.do(Removal(self._run_without_disks))
             if isinstance(protection, PrivateVolumes):
                 protection.restore()
-                return True
-            protection.restore(is_damaged=was_damaged)
+                stopped += protection.users
+            elif protection is not None:
+                protection.restore(is_damaged=was_damaged)
+            self.start(set(stopped).intersection(self._services.names))
             return was_damaged

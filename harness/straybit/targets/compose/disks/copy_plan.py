@@ -63,8 +63,8 @@ class CopyPlan:
         if not (hints.describes_cluster or hints.has_store):
             return set()
         nodes = set(self.guesses).union(*replica_sets(hints), *hints.groups.values())
-        with_volumes = (name for name in self.writable_points(nodes) if self._volumes_of(name))
-        return {name for name in with_volumes if not self.why_not(name)}
+        with_volumes = nodes.intersection([*filter(self._volumes_of, nodes), *hints.add_volumes])
+        return {name for name in self.writable_points(with_volumes) if not self.why_not(name)}
 
     def with_companions(self, services: Iterable[str]) -> set[str]:
         """Add all that these depend on, and whoever shares a folder with any of them.

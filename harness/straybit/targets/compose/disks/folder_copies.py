@@ -10,14 +10,22 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
+from straybit.backends.containers.covers import CONFINEMENT
+from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.containers.users import user_ids
 from straybit.targets.compose.containers.application import PROJECT, Application
 from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mounts import bind_mounts_of
-from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
+from straybit.targets.compose.disks.agent import (
+    AGENT,
+    AgentContainer,
+    VolumeRefusedError,
+    read_only_folder,
+)
 from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit_faults.disk import protocol
 
@@ -31,6 +39,7 @@ class _Copy:
 
     volume: str
     file: str = ""
+    has_original: bool = True
 
 
 class FolderCopies:
@@ -54,6 +63,7 @@ class FolderCopies:
         self._say = say
         self._project = application.project
         self._run = f"{application.run_label}-copies"
+        self._labels = {RUN: self._run, OWNER: this_owner()}
         self._by_source: dict[str, _Copy] = {}
         self._with_data: set[str] = set()
         self._read_only: set[str] = set()
@@ -99,6 +109,26 @@ class FolderCopies:
                 kind = "file" if copy.file else "folder"
                 self._say(f"Using a copy of {_shown(source)}, so that {kind} stays as it is.")
 
+    def grant_access(self, service: str, container: ContainerDetails) -> None:
+        """Let a service write to each copy if it could write to the original."""
+        if service not in self._users or container.config.starts_as_root:
+            return
+        mounts = bind_mounts_of(self._services[service]).values()
+        writable = {mount["source"] for mount in mounts if not mount.get("read_only")}
+        for source in writable.intersection(self._by_source):
+            if ids := user_ids(self._engine, container):
+                self._hand_over(source, ids)
+
+    def _hand_over(self, source: str, ids: tuple[str, str]) -> None:
+        copy = self._by_source[source]
+        options = [f"--label={key}={value}" for key, value in {AGENT: "", **self._labels}.items()]
+        options += [*CONFINEMENT, "--cap-add=SETUID", "--cap-add=SETGID"]
+        options.append(f"--mount=src={copy.volume},dst={protocol.SNAPSHOT},volume-nocopy")
+        if copy.has_original:
+            options.append(read_only_folder(_path(source), _ORIGINAL))
+        program = ["--entrypoint=python3", self._image, "-P", "-m", "straybit_faults.disk.owners"]
+        self._guardian.do(DockerCall(("run", "--rm", *options, *program, *ids)))
+
     def record(self) -> Copies:
         """Return the copies so far."""
         folders = {source: one.volume for source, one in self._by_source.items() if not one.file}
@@ -122,7 +152,7 @@ class FolderCopies:
     def _copy(self, source: str) -> _Copy | None:
         """Return None for something that stores nothing, such as a socket."""
         volume = f"{self._run}-{secrets.token_hex(4)}"
-        labels = {RUN: self._run, OWNER: this_owner()}
+        labels = self._labels
         options = [
             f"--label={key}={value}" for key, value in {**labels, PROJECT: self._project}.items()
         ]
@@ -138,7 +168,7 @@ class FolderCopies:
             except EngineError as error:
                 if "source path does not exist" not in str(error):
                     raise
-                kind = "folder"  # a bind mount would be an empty one
+                return _Copy(volume, has_original=False)  # a bind mount would be an empty folder
         if kind == "folder":
             return _Copy(volume)
         if source in self._with_data:

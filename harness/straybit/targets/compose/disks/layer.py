@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from pathlib import PurePosixPath
 
@@ -13,7 +14,25 @@ from docker import APIClient
 from straybit.backends.containers.engine import Engine, EngineError
 
 MAX_FILES = 200
+_ADDED = 1
 _DELETED = 2
+
+
+@dataclass(frozen=True)
+class Layer:
+    """The `files` that a container has written, and all paths that it has `added` to its image."""
+
+    files: Sequence[str]
+    added: Collection[str]
+
+
+def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> Layer:
+    """`skip` has the mount points. An empty folder counts as a file. Raises EngineError."""
+    changes = engine.ask(lambda api: api.diff(container_id), "its files cannot be listed") or ()
+    paths = {change["Path"] for change in changes if change["Kind"] != _DELETED}
+    folders = {str(PurePosixPath(path).parent) for path in paths}
+    added = {change["Path"] for change in changes if change["Kind"] == _ADDED}
+    return Layer(sorted(paths.difference(skip, folders)), added)
 
 
 def find_in_layer(
@@ -23,10 +42,8 @@ def find_in_layer(
 
     `skip` has the mount points. Any folder called `ignored` is skipped, too.
     """
-    changes = engine.ask(lambda api: api.diff(container_id), "its files cannot be listed") or ()
-    paths = {change["Path"] for change in changes if change["Kind"] != _DELETED}
-    leaves = sorted(paths - {*skip} - {str(PurePosixPath(path).parent) for path in paths})
-    leaves = [path for path in leaves if ignored not in PurePosixPath(path).parts]
+    files = read_layer(engine, container_id, skip=skip).files
+    leaves = [path for path in files if ignored not in PurePosixPath(path).parts]
     for path in filter(re.compile(pattern).search, leaves):
         return str(path)
     for path in leaves[:MAX_FILES]:

@@ -61,7 +61,7 @@ class PrivateVolumes:
         self._containers.start_together(self.users)
 
     def restore(self) -> None:
-        """Discard the copies, and start the users on their own volumes."""
+        """Kill the users, and discard the copies. The caller starts them again."""
         announce(f"Restoring the volumes of {', '.join(sorted(self.users))}.")
         try:
             with closing(self.disks.agent):
@@ -70,7 +70,6 @@ class PrivateVolumes:
         except BackendError as error:
             message = f"The volumes were not restored: {error}. Run `straybit sweep` afterwards."
             raise EngineError(message) from None
-        self._containers.start_together(self.users)
 
 
 def _find_needs(services: ComposeServices, users: Sequence[str]) -> Iterator[tuple[str, DiskNeeds]]:

@@ -63,6 +63,12 @@ class RestoreScope:
         needed = self.dependencies.of(names)
         return [one for one in self.data_mounts if service_of(one.container) in needed]
 
+    def with_mounted_data(self, *names: str) -> list[str]:
+        """Return the containers with a volume, or data in another mount, that these depend on."""
+        needed = self.dependencies.of(names)
+        with_volumes = {name for name in self.mounts if service_of(name) in needed}
+        return sorted(with_volumes.union(one.container for one in self.foreign_data(*names)))
+
     def why_not(self, *names: str) -> str:
         """Return why these containers cannot be rolled back, or an empty string."""
         needed = self.dependencies.of(names)
@@ -74,7 +80,7 @@ class RestoreScope:
         """Return how a rollback of these containers could harm the user's files, or ""."""
         needed = self.dependencies.of(names)
         exposed = (one for name, one in self.exposures.items() if service_of(name) in needed)
-        return next(map(_explain_exposure, exposed), "")
+        return next(map(explain_exposure, exposed), "")
 
     def nodes(self) -> dict[str, NodeMounts]:
         """Return the mounts of the containers that are rolled back. All others are left alone."""
@@ -89,7 +95,8 @@ def replica_sets(hints: Hints) -> Iterator[Collection[str]]:
             yield [service for service, own in commands.items() if own == command]
 
 
-def _explain_exposure(exposed: ForeignMount) -> str:
+def explain_exposure(exposed: ForeignMount) -> str:
+    """Return the refusal of a node that could write to the user's files."""
     remedy = "Use a plain volume of this project"
     if exposed.can_be_copied:
         remedy = (

@@ -10,6 +10,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.targets.compose.containers.engine_volumes import Copies
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.disks.data_folders import DataFolder, find_unmounted
 from straybit.targets.compose.disks.data_mounts import select_data_mounts
 from straybit.targets.compose.disks.scope import Dependencies, RestoreScope, replica_sets
 from straybit.targets.compose.disks.volumes import (
@@ -46,8 +47,24 @@ class ScopeFinder:
         """Look again next time, since the nodes may begin to use another folder."""
         self._latest = None
 
-    def with_copies(self, stores: Collection[str]) -> tuple[RestoreScope, list[ForeignMount]]:
-        """Return the scope if `copy_mounts` had these stores' folders with data, and those."""
+    def unmounted_data(self, names: Iterable[str]) -> dict[str, list[DataFolder]]:
+        """Return the data folders outside all mounts, for those of the containers that have any."""
+        services, points = self._services, self.save_points()
+        engine = services.application.engine
+        by_container = {}
+        for name in names:
+            container, store = services.details[name], services.known_store(name)
+            if folders := find_unmounted(engine, container, store, save_point=points.get(name, "")):
+                by_container[name] = folders
+        return by_container
+
+    def with_copies(
+        self, stores: Collection[str], add_volumes: Mapping[str, Collection[str]]
+    ) -> tuple[RestoreScope, list[ForeignMount]]:
+        """Return the scope if `copy_mounts` had these stores' folders with data, and those.
+
+        That scope also has the volumes of `add_volumes`.
+        """
         containers = self._inspect_all()
         foreign = list(find_foreign_mounts(self._services.application, containers))
         foreign += _as_bind_mounts(containers, self._copies.volumes)
@@ -57,6 +74,9 @@ class ScopeFinder:
         mounts = dict(scope.mounts)
         for one in folders:
             mounts[one.container] = {**mounts.get(one.container, {}), one.point: one.mount.source}
+        for name in containers:
+            for point in add_volumes.get(service_of(name), ()):
+                mounts[name] = {**mounts.get(name, {}), point: f"{name}:{point}"}
         refusals = dict(self._find_refusals(mounts))
         return RestoreScope(scope.dependencies, mounts, others, refusals), folders
 
@@ -143,7 +163,9 @@ def describe_missing_volume(name: str) -> str:
     """Return the refusal of a node whose data is in its container."""
     return (
         f"{name} has no writable volume, and straybit neither damages nor restores "
-        "a container's own layer. Give it a volume for its data"
+        "a container's own layer. Give it a volume for its data. "
+        f"Or write `add_volumes: {{{service_of(name)}: [FOLDER]}}` in x-straybit, "
+        "and let straybit create the containers"
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any
@@ -51,6 +51,17 @@ def mounts_of(container: ContainerDetails) -> NodeMounts:
         is_writable_volume = mount.type == "volume" and mount.is_writable
         mounts[mount.destination.rstrip("/")] = mount.name if is_writable_volume else None
     return mounts
+
+
+def point_around(path: str, points: Iterable[str]) -> str:
+    """Return the innermost of these mount points that contains a path, or an empty string."""
+    return max(filter(PurePosixPath(path).is_relative_to, points), key=len, default="")
+
+
+def unmounted(folders: Iterable[str], container: ContainerDetails) -> list[str]:
+    """Return those of these folders that are in a container's own layer."""
+    mounts = mounts_of(container)
+    return [folder for folder in folders if not point_around(folder, mounts)]
 
 
 def volumes_in(*nodes: NodeMounts) -> set[str]:

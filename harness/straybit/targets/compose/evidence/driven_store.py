@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import partial
-from pathlib import PurePosixPath
 from typing import Any
 
 import msgspec
@@ -32,7 +31,7 @@ from straybit.stores.settings import SECRETS, StoreSettings
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
-from straybit.targets.compose.disks.volumes import mounts_of
+from straybit.targets.compose.disks.volumes import mounts_of, point_around
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 from straybit.targets.compose.evidence.login_errors import explain_login
@@ -196,16 +195,18 @@ class DrivenStore:
         return len(self._nodes) - len(barred)
 
     def save_points(self) -> dict[str, str]:
-        """Return the mount point to which each node says that it will save when it stops."""
+        """Return the mount point to which each node says that it will save when it stops.
+
+        A folder outside all mounts stands for itself.
+        """
         if not issubclass(self._driver, LateSaver):
             return {}
         points = {}
         for container, node in zip(self.containers, self._nodes, strict=True):
             with suppress(OSError), self._probing(node) as driver:
-                folder = PurePosixPath(LateSaver.of(driver).save_folder())
-                mounts = mounts_of(self._services.details[container])
-                if around := [point for point in mounts if folder.is_relative_to(point)]:
-                    points[container] = max(around, key=len)
+                if folder := LateSaver.of(driver).save_folder():
+                    mounts = mounts_of(self._services.details[container])
+                    points[container] = point_around(folder, mounts) or folder
         return points
 
     def new_store(self) -> Store:

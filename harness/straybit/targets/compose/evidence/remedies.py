@@ -13,13 +13,14 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.stores import stores_by_service
 from straybit.chaos.history.full_copy import OUTRUN
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.records import Diagnosis, TrialHistory
 from straybit.stores.facts import KnownStore, Weakness
 from straybit.stores.roles import has_process, store_in
 from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.network.traffic import without_port
 
 _UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
+_AS_STORES_SEE_IT = {"DownAndUp": "Restart"}
 
 
 @dataclass(frozen=True)
@@ -54,11 +55,16 @@ def explain_history(
     owners = stores_by_service(history)
     for name, own_risks in _risks_by_store(findings, risks).items():
         others = {service for service, owner in owners.items() if owner != name}
+        if diagnoses := _diagnoses_in(history, excluded=others if name else ()):
+            for diagnosis in diagnoses:
+                yield f"Likely cause{_in_store(name)}: {diagnosis.cause}"
+                yield from f"To prevent it: {diagnosis.remedy}".splitlines()
+            continue
         software = _Software(processes, groups, excluded=others)
         if (store := _find_suspect(findings, own_risks, software)) is None:
             continue
         hit = (period for period in history.periods if store in software.stores_of(period.services))
-        faults = {period.kind for period in hit}
+        faults = {_AS_STORES_SEE_IT.get(period.kind, period.kind) for period in hit}
         if any(copy.refusal and not copy.receipt for copy in history.full_copies):
             faults = {OUTRUN}
         yield from explain_risks(
@@ -69,6 +75,20 @@ def explain_history(
             driven=[one for one in driven if store in software.stores_of(one.nodes)],
             name=name,
         )
+
+
+def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Diagnosis]:
+    """What a fault has seen of the set-up is better evidence than a store's usual weakness."""
+    diagnoses = []
+    for period in history.periods:
+        is_relevant = set(map(service_of, period.services)).difference(excluded)
+        if period.diagnosis and is_relevant and period.diagnosis not in diagnoses:
+            diagnoses.append(period.diagnosis)
+    return diagnoses
+
+
+def _in_store(name: str) -> str:
+    return f" in {name}" if name else ""
 
 
 def _risks_by_store(findings: TrialFindings, risks: Sequence[Risk]) -> dict[str, list[Risk]]:
@@ -106,7 +126,7 @@ def explain_risks(
 
     `name` tells the store from the others of a description.
     """
-    where = f" in {name}" if name else ""
+    where = _in_store(name)
     left = list(risks)
     for weakness in store.weaknesses:
         applies = faults.intersection(weakness.faults) and has_process(

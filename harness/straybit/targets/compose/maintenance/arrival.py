@@ -22,6 +22,7 @@ from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.maintenance import descriptions
 from straybit.targets.compose.maintenance.change import ClusterChange
+from straybit.targets.compose.maintenance.settings import MountChanges
 from straybit.targets.compose.maintenance.substitutes import create_substitute
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST
@@ -104,12 +105,12 @@ class NewNode(ClusterChange):
             self._engine,
             id,
             service=self._service,
-            disks=self._system.disks.private,
-            emptied=points.difference(self._shared),
+            disks=self._system.disks,
+            changes=MountChanges(emptied=points.difference(self._shared)),
         )
 
     def _create(self) -> str:
-        name, disks = self._name, self._system.disks.private
+        name, disks = self._name, self._system.disks
         store = self._services.known_store(container_of(self.peer))
         offline = store.offline if store else {}
         unset = offline.keys() - self._service.get("environment", {}).keys()

@@ -10,6 +10,7 @@ from straybit.chaos.maintenance import Maintenance
 from straybit.targets.compose.containers.succession import signal_number
 from straybit.targets.compose.maintenance.arrival import NewNode
 from straybit.targets.compose.maintenance.departure import Departure
+from straybit.targets.compose.maintenance.recreation import ContainerRecreation
 from straybit.targets.compose.maintenance.upgrade import Upgrade
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.system import ComposeSystem
@@ -42,6 +43,10 @@ class ContainerMaintenance(Maintenance):
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> Upgrade:
         """See Maintenance."""
         return Upgrade(self.system, nodes, image, fault)
+
+    def recreation(self, nodes: Sequence[str], fault: str) -> ContainerRecreation:
+        """See Maintenance."""
+        return ContainerRecreation(self.system, nodes, fault)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> NewNode:
         """See Maintenance."""

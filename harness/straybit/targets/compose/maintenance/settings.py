@@ -2,13 +2,17 @@
 
 The engine reports a container's settings mixed with the defaults of its image.
 Those must not hide the defaults of the new image, such as its PATH or its entrypoint.
+What the engine has generated for the old container, such as its host name, is left out, too.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from dataclasses import dataclass
 from typing import Any
 
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.description.links import Model
 
 Reply = Mapping[str, Any]
@@ -22,6 +26,7 @@ _COMPOSE_KEYS = {
     "User": "user",
     "WorkingDir": "working_dir",
 }
+_KEPT_IN_NETWORK = ("IPAMConfig", "DriverOpts", "Links")
 _SHORT_ID_LENGTH = 12
 
 
@@ -39,42 +44,103 @@ def own_config(container: Reply, image: Reply, service: Model) -> dict[str, Any]
     inherited = {line for line in defaults.get("Env") or () if line.split("=")[0] not in named}
     config["Env"] = [line for line in config.get("Env") or () if line not in inherited]
     config.pop("Volumes", None)
+    if config.get("Hostname") == _short_id(container):
+        del config["Hostname"]
+    if not service.get("mac_address"):
+        config.pop("MacAddress", None)
     if container["HostConfig"]["NetworkMode"].startswith("container:"):
         config |= {"Hostname": "", "ExposedPorts": None}  # these belong to that container
     return config
 
 
-def host_config(
-    container: Reply, *, emptied: Collection[str] = (), read_only: Collection[str] = ()
-) -> dict[str, Any]:
-    """Return the `HostConfig` with the same mounts, but new volumes at the `emptied` points."""
+def _short_id(container: Reply) -> str:
+    return str(container["Id"][:_SHORT_ID_LENGTH])
+
+
+@dataclass(frozen=True, kw_only=True)
+class MountChanges:
+    """The points that get a new volume, no mount unless the image has one, and a read-only one."""
+
+    emptied: Collection[str] = ()
+    dropped: Collection[str] = ()
+    read_only: Collection[str] = ()
+
+
+def changes_of_upgrade(
+    container: ContainerDetails, service: Model, *, old_image: Reply, new_image: Reply
+) -> MountChanges:
+    """Compose hands on an anonymous volume only if the service or the new image declares it.
+
+    One that the old image lacks as well is from `add_volumes`, and so has nothing to hand on.
+    """
+    in_old_image = _volumes_of(old_image)
+    dropped = _anonymous_points(container, service).difference(_sources_of(service))
+    if not service:  # its file cannot be read, so it may declare any other volume
+        dropped &= in_old_image
+    return MountChanges(dropped=dropped - (in_old_image & _volumes_of(new_image)))
+
+
+def changes_of_down(container: ContainerDetails, service: Model) -> MountChanges:
+    """After `docker compose down`, no container is left to hand on an anonymous volume."""
+    anonymous = _anonymous_points(container, service)
+    declared = anonymous.intersection(_sources_of(service))
+    return MountChanges(emptied=declared, dropped=anonymous - declared)
+
+
+def _anonymous_points(container: ContainerDetails, service: Model) -> set[str]:
+    """A compose file may name a volume that once was anonymous."""
+    mounts = [mount for mount in container.mounts if ANONYMOUS_NAME.fullmatch(mount.name)]
+    named = {point for point, source in _sources_of(service).items() if source}
+    return {mount.destination.rstrip("/") for mount in mounts} - named
+
+
+def _sources_of(service: Model) -> dict[str, str]:
+    return {
+        one["target"].rstrip("/"): one.get("source", "") for one in service.get("volumes") or ()
+    }
+
+
+def _volumes_of(image: Reply) -> set[str]:
+    points = (image.get("Config") or {}).get("Volumes") or ()
+    return {point.rstrip("/") for point in points}
+
+
+def host_config(container: Reply, changes: MountChanges) -> dict[str, Any]:
+    """Return the `HostConfig` with the same mounts, apart from these changes."""
     config = dict(container["HostConfig"])
     mounts = {mount["Target"].rstrip("/"): mount for mount in config.get("Mounts") or ()}
     binds = {bind.split(":")[:2][-1].rstrip("/"): bind for bind in config.get("Binds") or ()}
     for mount in container["Mounts"]:
         point = mount["Destination"].rstrip("/")
         volume = {"Type": "volume", "Target": point, "ReadOnly": not mount["RW"]}
-        if point in emptied:
+        if point in changes.dropped:
+            binds.pop(point, None)
+            mounts.pop(point, None)
+        elif point in changes.emptied:
             binds.pop(point, None)
             mounts[point] = volume
         elif mount["Type"] == "volume":  # an anonymous one must now be named
             binds.pop(point, None)
             mounts[point] = {**mounts.get(point, volume), "Source": mount["Name"]}
-        if point in read_only:
+        if point in changes.read_only:
             binds.pop(point, None)
             bind = {"Type": "bind", "Source": mount["Source"], "Target": point}
             mounts[point] = {**mounts.get(point, bind), "ReadOnly": True}
     return config | {"Binds": list(binds.values()), "Mounts": list(mounts.values())}
 
 
-def endpoints(container: Reply) -> dict[str, dict[str, Any]]:
-    """Return its place in each network, with every name by which its peers may know it."""
-    names = [container["Name"].lstrip("/"), container["Id"][:_SHORT_ID_LENGTH]]
+def endpoints(container: Reply, service: Model) -> dict[str, dict[str, Any]]:
+    """Return its place in each network. Compose would give a new container the same name."""
+    entries = filter(None, [service, *(service.get("networks") or {}).values()])
+    chosen_macs = {entry["mac_address"].lower() for entry in entries if entry.get("mac_address")}
     places = {}
-    for network, place in (container["NetworkSettings"]["Networks"] or {}).items():
-        places[network] = {key: place.get(key) for key in ("IPAMConfig", "DriverOpts", "Links")}
-        if aliases := place.get("Aliases"):  # the engine's own networks take none
-            places[network]["Aliases"] = list(dict.fromkeys([*aliases, *names]))
+    for network, old in (container["NetworkSettings"]["Networks"] or {}).items():
+        place = places[network] = {key: old.get(key) for key in _KEPT_IN_NETWORK}
+        if (old.get("MacAddress") or "").lower() in chosen_macs:
+            place["MacAddress"] = old["MacAddress"]
+        if aliases := old.get("Aliases"):  # the engine's own networks take none
+            names = dict.fromkeys([*aliases, container["Name"].lstrip("/")])
+            place["Aliases"] = [name for name in names if name != _short_id(container)]
     return places
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import secrets
 import tarfile
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from functools import partial
 
 from docker import APIClient
@@ -14,7 +14,7 @@ from straybit.backends.containers.engine import Engine
 from straybit.backends.containers.guardian import Creation
 from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.description.links import Model
-from straybit.targets.compose.disks.private_disks import PrivateDisks
+from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.maintenance import settings
 from straybit.targets.compose.maintenance.settings import Reply
 
@@ -24,24 +24,23 @@ def create_substitute(
     id: str,
     *,
     service: Model,
-    disks: PrivateDisks,
+    disks: ClusterDisks,
+    changes: settings.MountChanges,
     image: str = "",
-    emptied: Collection[str] = (),
-    read_only: Collection[str] = (),
 ) -> str:
-    """Return the id of a new container that goes with the `disks`. Raises EngineError."""
+    """Return the id of a new container that lasts until the restore. Raises EngineError."""
     old = engine.ask(lambda api: api.inspect_container(id), "a container cannot be inspected")
     old_image = inspect_image(engine, old["Image"])
     body = settings.own_config(old, old_image, service)
     labels = {SUBSTITUTES: old["Name"].lstrip("/"), **body["Labels"], **disks.labels}
     # Before version 25, the engine creates a container in only one network.
-    others = settings.endpoints(old)
+    others = settings.endpoints(old, service)
     mode = old["HostConfig"]["NetworkMode"]
     main = {mode: others.pop(mode)} if mode in others else {}
     body |= {
         "Image": image or old["Image"],
         "Labels": labels,
-        "HostConfig": settings.host_config(old, emptied=emptied, read_only=read_only),
+        "HostConfig": settings.host_config(old, changes),
         "NetworkingConfig": {"EndpointsConfig": main},
     }
     name = f"straybit-{secrets.token_hex(2)}-{labels[SUBSTITUTES]}"
@@ -69,6 +68,7 @@ def _connect(name: str, places: Mapping[str, Reply], api: APIClient) -> None:
             aliases=place.get("Aliases"),
             links=[link.split(":") for link in place["Links"] or ()],
             driver_opt=place["DriverOpts"],
+            mac_address=place.get("MacAddress"),
         )
 
 

@@ -215,6 +215,7 @@ class DescriptionDraft:
             **{key: self._command_lines(key) for key in self._entries},
             "checks": self._check_lines(),
             "copy_mounts": self._copy_lines(),
+            "add_volumes": self._volume_lines(),
             "may_restore": self._permission_lines(),
         }
         blocks = ["\n".join(lines) for key, lines in sections.items() if key not in self._taken]
@@ -291,6 +292,14 @@ class DescriptionDraft:
             yield "# they run on copies, which the tests of disks need."
             yield "copy_mounts:"
         for service, points in self._seen.copy_mounts.items():
+            yield f"  {_scalar(service)}: {_sequence(points)}"
+
+    def _volume_lines(self) -> Iterator[str]:
+        if self._seen.add_volumes:
+            yield "# These folders have data, but no volume. If straybit creates the containers,"
+            yield "# they get temporary ones, which the tests of disks need."
+            yield "add_volumes:"
+        for service, points in self._seen.add_volumes.items():
             yield f"  {_scalar(service)}: {_sequence(points)}"
 
     def _permission_lines(self) -> Iterator[str]:

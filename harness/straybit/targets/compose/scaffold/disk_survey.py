@@ -11,6 +11,7 @@ from straybit.stores.roles import match_roles
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.data_folders import ROOT
 from straybit.targets.compose.disks.scope import replica_sets
 from straybit.targets.compose.disks.volumes import ForeignMount
 from straybit.targets.compose.scaffold import s3_tryout
@@ -43,7 +44,10 @@ class DiskSurvey:
         """Add what the disks will allow, once the tests run on copies of the stores' folders."""
         own_stores = [service for stores in replica_sets(seen.hints) for service in stores]
         stores = [service for cluster in seen.clusters for service in cluster.services]
-        scope, folders = self._disks.scope_with_copies([*stores, *own_stores, *seen.s3])
+        add_volumes = self._choose_volumes()
+        scope, folders = self._disks.finder.with_copies(
+            [*stores, *own_stores, *seen.s3], add_volumes
+        )
         copy_mounts = self._choose_copies(folders, seen.clusters)
         why_none = self._why_no_rot()
         reasons = {service: why_none or scope.why_not(service) for service in seen.images}
@@ -51,9 +55,25 @@ class DiskSurvey:
             seen,
             with_volumes=sorted(set(map(service_of, scope.nodes()))),
             copy_mounts=copy_mounts,
-            holders=self._find_holders(seen.s3, scope.nodes(), copied=copy_mounts),
+            add_volumes=add_volumes,
+            without_mounts=[name for name in seen.images if not scope.with_mounted_data(name)],
+            holders=self._find_holders(seen.s3, scope.nodes(), moved={*copy_mounts, *add_volumes}),
             why_no_rot={service: reason for service, reason in reasons.items() if reason},
         )
+
+    def _choose_volumes(self) -> dict[str, tuple[str, ...]]:
+        add_volumes = defaultdict(set)
+        for name, folders in sorted(
+            self._disks.finder.unmounted_data(self._services.names).items()
+        ):
+            for folder in folders:
+                self._say(
+                    f"{name} keeps its data in {folder.path}, which is in no volume. "
+                    "A new container loses it, as after `docker compose down`."
+                )
+                if folder.point != ROOT:
+                    add_volumes[service_of(name)].add(folder.point)
+        return {service: tuple(sorted(points)) for service, points in add_volumes.items()}
 
     def _choose_copies(
         self, folders: Sequence[ForeignMount], clusters: Sequence[SeenCluster]
@@ -81,11 +101,11 @@ class DiskSurvey:
         s3: Mapping[str, TriedEndpoint],
         with_volumes: Mapping[str, NodeMounts],
         *,
-        copied: Collection[str],
+        moved: Collection[str],
     ) -> list[str]:
         """Return the nodes with new data in a volume. Without keys for S3, go by their roles.
 
-        A folder that will be `copied` counts without a search, since the node writes to it.
+        A service whose data folder will be `moved` to a volume counts without a search.
         """
         if not with_volumes:
             return []
@@ -98,7 +118,7 @@ class DiskSurvey:
         points = self._save_points
         holders = {name for name, own in with_volumes.items() if own.get(points.get(name, ""))}
         for name in with_volumes:
-            if service_of(name) in copied and (name in shown or self._is_object_server(name)):
+            if service_of(name) in moved and (name in shown or self._is_object_server(name)):
                 holders.add(name)
         if ids:
             self._say("Looking for the new data in the volumes.")

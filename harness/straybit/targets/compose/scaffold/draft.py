@@ -55,6 +55,7 @@ class SuiteDraft:
                 continue
             self._add_outages(cluster)
             self._add_roll(cluster)
+            self._add_down_and_up(cluster)
             self._add_disk_faults(cluster)
             if len(seen.nodes_of(cluster.services)) > 1:
                 self._add_full_copy(cluster)
@@ -128,6 +129,8 @@ class SuiteDraft:
         """Add the tests for services that are neither peers nor known stores."""
         seen = self._seen
         in_clusters = {service for cluster in seen.clusters for service in cluster.services}
+        if readers := sorted(self._description.services_with("read") - in_clusters):
+            self._add_down_and_up(SeenCluster(tuple(readers)))
         if others := sorted(set(seen.with_volumes) - in_clusters):
             self._add_disk_faults(SeenCluster(tuple(others)))
         if seen.clusters:
@@ -215,12 +218,29 @@ class SuiteDraft:
         if reason := self._why_unstoppable(cluster):
             self._omit("a rolling restart", cluster, reason)
             return
-        names = cluster.services
+        self._add(templates.ROLL_TEST, cluster, nodes=self._names_source(cluster.services))
+
+    def _names_source(self, names: Sequence[str]) -> str:
+        """Return the argument of a fault that takes a group, a service or a list."""
         group = self._description.group_of(names)
         if group and len(self._description.groups[group]) == len(names):
             names = (group,)
-        nodes = json.dumps(names[0] if len(names) == 1 else names)
-        self._add(templates.ROLL_TEST, cluster, nodes=nodes)
+        return json.dumps(names[0] if len(names) == 1 else names)
+
+    def _add_down_and_up(self, cluster: SeenCluster) -> None:
+        """A store also needs what its coordinator keeps."""
+        seen = self._seen
+        services = seen.with_callees(cluster.services)
+        reasons = [seen.unkillable.get(name) for name in services]
+        reasons += [
+            seen.why_no_rot.get(name) for name in services if name not in seen.without_mounts
+        ]
+        if not (self._with_command("read", cluster) or seen.stores_objects(cluster)):
+            reasons.append(_NO_WORKLOAD)
+        if reason := next(filter(None, reasons), ""):
+            self._omit("`down` and `up`", cluster, reason)
+        else:
+            self._add(templates.DOWN_TEST, cluster, nodes=self._names_source(services))
 
     def _add_storm(self, cluster: SeenCluster) -> None:
         nodes = self._description.group_of(cluster.services) or cluster.services

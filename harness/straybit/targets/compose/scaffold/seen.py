@@ -91,6 +91,10 @@ class SeenApplication:
     """The services that could not be restored, even with the user's permission, and why."""
     copy_mounts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The mount points at which the stores keep data in the user's folders."""
+    add_volumes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Where the stores need a volume for the tests of disks."""
+    without_mounts: Collection[str] = ()
+    """The services that have no data in any mount, and depend on none that has."""
     processes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The command lines in each container."""
     failed: Collection[str] = ()
@@ -157,6 +161,13 @@ class SeenApplication:
     def is_coordinator(self, cluster: SeenCluster) -> bool:
         """Return whether another store elects its leader in this one."""
         return any(cluster in self.coordinators_of(other) for other in self.known)
+
+    def with_callees(self, services: Iterable[str]) -> list[str]:
+        """Return these services, and all that they call, directly or not."""
+        reached = set(services)
+        while further := {callee for caller, callee in self.calls if caller in reached} - reached:
+            reached |= further
+        return sorted(reached)
 
     def nodes_of(self, services: Collection[str]) -> list[str]:
         """Return the nodes of these services."""

@@ -33,6 +33,15 @@ def test_a_rolling_restart_loses_nothing{suffix}(cluster):
     trial.expect_recovered()
     # To limit the time without a successful write, add trial.expect_outage(at_most_s=5)
 """
+DOWN_TEST = """
+def test_the_data_survives_down_and_up{suffix}(cluster):
+    fault = DownAndUp({nodes})
+    if reason := cluster.missing_permission(fault):
+        pytest.skip(reason)
+    with cluster.trial(fault) as trial:
+        trial.watch(1)  # then they get new containers, as after `docker compose down` and `up`
+    trial.expect_recovered()
+"""
 PARTITION_TEST = """
 def test_a_partition_heals{suffix}(cluster):
     node = {node}
@@ -128,6 +137,7 @@ ORDER = (
     PARTITION_TEST,
     MIXED_TEST,
     FULL_COPY_TEST,
+    DOWN_TEST,
     ROT_TEST,
     POWER_TEST,
     COORDINATOR_TEST,
@@ -139,6 +149,7 @@ ORDER = (
 FAULTS = (
     "BitFlip",
     "BitRot",
+    "DownAndUp",
     "FaultyBalancer",
     "Isolate",
     "Kill",

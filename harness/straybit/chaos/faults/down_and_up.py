@@ -1,0 +1,71 @@
+"""New containers for several nodes at once, as after `docker compose down` and `up`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.faults.host_faults import CleanStop, Restart
+from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.maintenance import Recreation
+from straybit.chaos.site import Site
+from straybit_faults.flip import FlipIdError
+
+
+class DownAndUp(msgspec.Struct, frozen=True, tag=True):
+    """What `docker compose down` and `up` do to a group or a list of nodes, at the block's end.
+
+    They stop cleanly, and start in new containers, which keep only named volumes and bind mounts.
+    Your own containers are only stopped, and run again on their old data after the test.
+    That needs the same permission as `PowerLoss`.
+    """
+
+    host: str | Sequence[str]
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        if not self.host:
+            raise FlipIdError(f'{self} has an empty argument; write DownAndUp("GROUP")')
+        nodes = site.single_nodes(self.host)
+        site.require_described(nodes)
+        for node in nodes:
+            site.require_stoppable(node)
+        recreation = site.maintenance.recreation(nodes, repr(self))
+        return [_Replaced(recreation, node, site) for node in nodes]
+
+
+class _Replaced(CleanStop):
+    """One node's part. Each has its own, since each needs its own symptom."""
+
+    needs_trial = needs_preparation = True
+    _noun = "replacement"
+
+    def __init__(self, recreation: Recreation, node: str, site: Site) -> None:
+        super().__init__(Restart(node), site)
+        self.name = repr(DownAndUp(node))
+        self._recreation = recreation
+
+    def prepare(self) -> None:
+        self._recreation.prepare()
+
+    def can_begin_with(self, other: Fault) -> bool:
+        return isinstance(other, _Replaced) and other._recreation is self._recreation
+
+    def _interrupt(self, nodes: Sequence[str]) -> None:
+        self._recreation.stop()
+
+    def _resume(self, *, wait: bool) -> None:
+        self._recreation.start()
+
+    def is_superseded(self) -> bool:
+        """Only the revert creates what this fault is about."""
+        return False
+
+    def quote_log(self) -> str:
+        is_broken = self._site.probe_node(self._node)
+        return self._site.maintenance.quote_log(self._node) if is_broken else ""
+
+    def diagnose(self) -> Diagnosis | None:
+        return self._recreation.diagnosis

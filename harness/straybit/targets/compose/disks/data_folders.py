@@ -1,0 +1,63 @@
+"""Find the folders outside all mounts in which a known store keeps its data."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.engine import Engine
+from straybit.stores.facts import KnownStore
+from straybit.targets.compose.disks.layer import read_layer
+from straybit.targets.compose.disks.volumes import mounts_of
+
+ROOT = "/"
+
+
+@dataclass(frozen=True, order=True)
+class DataFolder:
+    """A folder with data, and the `point` at which a volume would keep it. `ROOT` can have none."""
+
+    path: str
+    point: str
+
+
+def folder_pattern(store: KnownStore | None) -> str:
+    """Return a pattern for the data folder at the start of a path, or "" if that is not known."""
+    if store is None or not store.data_marker:
+        return ""
+    return f".*?(?=/(?:{store.data_marker})(?:/|$))"
+
+
+def find_unmounted(
+    engine: Engine, container: ContainerDetails, store: KnownStore | None, *, save_point: str = ""
+) -> list[DataFolder]:
+    """Return the data folders in a container's own layer. Raises EngineError.
+
+    For the `save_point`, see `DrivenStore.save_points`.
+    """
+    if not (pattern := folder_pattern(store)):
+        return []
+    mounts = mounts_of(container)
+    layer = read_layer(engine, container.id, skip=mounts)
+    matches = filter(None, map(re.compile(pattern).match, layer.files))
+    paths = {match[0] or ROOT for match in matches}
+    if save_point and save_point not in mounts:
+        paths.add(save_point)
+    is_root = container.config.starts_as_root
+    return sorted(DataFolder(one, choose_point(one, layer.added, is_root=is_root)) for one in paths)
+
+
+def choose_point(folder: str, added: Collection[str], *, is_root: bool) -> str:
+    """Return where to mount a volume, so that a server can set up its folder as it has before.
+
+    A volume gets the owner of the image's folder. If the image has none, it belongs to root.
+    """
+    path = PurePosixPath(folder)
+    new_folders = [one for one in (path, *path.parents) if str(one) in added]
+    if not new_folders:
+        return folder
+    outermost = new_folders[-1]
+    return str(outermost if is_root else outermost.parent)

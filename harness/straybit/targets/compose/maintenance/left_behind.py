@@ -1,0 +1,88 @@
+"""Find the data that new containers lack, in the old containers and their volumes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.disks.agent import AgentContainer
+from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.data_folders import DataFolder, find_unmounted, folder_pattern
+from straybit.targets.compose.disks.layer import find_in_layer
+from straybit.targets.compose.disks.volumes import mounts_of, point_around, volumes_in
+from straybit.targets.compose.maintenance.advice import LeftBehind
+from straybit_faults.disk.protocol import FindMatches, FindPaths
+
+
+def find_left_behind(
+    services: ComposeServices, disks: ClusterDisks, old: Mapping[str, ContainerDetails]
+) -> list[LeftBehind]:
+    """Compare the `old` container of each name with its current one. Raises BackendError."""
+    with disks.reading(volumes_in(*map(mounts_of, old.values()))) as agent:
+        return [_OldContainer(services, agent, name, old[name]).compare() for name in sorted(old)]
+
+
+@dataclass(frozen=True)
+class _OldContainer:
+    services: ComposeServices
+    agent: AgentContainer
+    name: str
+    details: ContainerDetails
+
+    def compare(self) -> LeftBehind:
+        services, service = self.services, service_of(self.name)
+        mounts, new_mounts = mounts_of(self.details), mounts_of(services.details[self.name])
+        in_volumes = list(self._folders_in_volumes())
+        dropped = [one for one in in_volumes if mounts[one.point] != new_mounts.get(one.point)]
+
+        # The user's own container has no volume where straybit has added one.
+        listed = services.hints.add_volumes.get(service, ())
+        added = [one for one in dropped if one.point in listed and one.point not in new_mounts]
+        lasting = {point for point, one in mounts.items() if one and not ANONYMOUS_NAME.match(one)}
+        store = services.known_store(self.name)
+        return LeftBehind(
+            service,
+            unmounted=[*added, *self._folders_in_layer(has_others=bool(in_volumes))],
+            anonymous=[one for one in dropped if one not in added],
+            named_after_host=self._path_with_host_name(in_volumes),
+            unused_points=sorted(lasting.difference(one.point for one in in_volumes)),
+            folder_setting=store.folder_setting if store else "",
+        )
+
+    def _folders_in_volumes(self) -> Iterator[DataFolder]:
+        """Of a store that straybit does not know, only the workload's data can be recognised."""
+        mounts = mounts_of(self.details)
+        if pattern := folder_pattern(self.services.known_store(self.name)):
+            for path in self.agent.ask(FindPaths(mounts, pattern), list[str]):
+                if point := point_around(path, mounts):
+                    yield DataFolder(path, point)
+            return
+        for point, volume in mounts.items():
+            if self.agent.ask(FindMatches({point: volume}, KEY_OR_VALUE_PATTERN), list[str]):
+                yield DataFolder(point, point)
+
+    def _folders_in_layer(self, *, has_others: bool) -> list[DataFolder]:
+        """An unknown store that has the workload's data in a volume may only log it elsewhere."""
+        engine, store = self.services.application.engine, self.services.known_store(self.name)
+        if store is not None or has_others:
+            return find_unmounted(engine, self.details, store)
+        mounts = mounts_of(self.details)
+        file = find_in_layer(engine, self.details.id, KEY_OR_VALUE_PATTERN, skip=mounts)
+        folder = str(PurePosixPath(file).parent)
+        return [DataFolder(folder, folder)] if file else []
+
+    def _path_with_host_name(self, folders: list[DataFolder]) -> str:
+        host_name = self.details.config.hostname
+        if host_name == self.services.details[self.name].config.hostname:
+            return ""
+        request = FindPaths(mounts_of(self.details), f".*?{re.escape(host_name)}[^/]*")
+        paths = self.agent.ask(request, list[str])
+        data_folders = [folder.path for folder in folders]
+        return next((path for path in paths if point_around(path, data_folders)), "")

@@ -1,0 +1,76 @@
+"""What an upgrade has in common with `down` and `up`: nodes run in new containers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import cached_property, partial
+
+from straybit.backends import BackendError
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.threads import DeferredSignals
+from straybit.chaos.history.records import Diagnosis
+from straybit.targets.compose.description.links import Model
+from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.stops import kill_each
+from straybit.targets.compose.maintenance.advice import diagnose
+from straybit.targets.compose.maintenance.change import ClusterChange
+from straybit.targets.compose.maintenance.left_behind import find_left_behind
+from straybit.targets.compose.maintenance.settings import MountChanges
+from straybit.targets.compose.maintenance.substitutes import create_substitute
+from straybit.targets.compose.network.node_names import container_of
+from straybit.targets.compose.system.system import ComposeSystem
+
+
+class Substitution(ClusterChange):
+    """New containers for `nodes`, which may rewrite the volumes of the `protected` nodes."""
+
+    def __init__(
+        self, system: ComposeSystem, nodes: Sequence[str], fault: str, *, protected: Sequence[str]
+    ) -> None:
+        super().__init__(system, protected, fault)
+        self._names = list(map(container_of, nodes))
+        self._staged: dict[str, str] = {}
+        self._replaced: dict[str, ContainerDetails] = {}
+        with self._explaining():
+            self._require_attachment()
+            for name in self._names:
+                for guest in self._services.with_guests([name])[1:]:
+                    raise VolumeRefusedError(
+                        f"{guest} uses the namespaces of {name}, and cannot follow it to a new "
+                        "container. Give it its own"
+                    )
+
+    def _service(self, name: str) -> Model:
+        service: Model = self._services.application.model["services"][service_of(name)]
+        return service
+
+    def _create(self, name: str, changes: MountChanges, *, image: str = "") -> None:
+        with DeferredSignals():
+            self._staged[name] = create_substitute(
+                self._engine,
+                self._services.id_of(name),
+                service=self._service(name),
+                disks=self._system.disks,
+                changes=changes,
+                image=image,
+            )
+
+    def _switch(self, name: str) -> None:
+        """Let the name of a stopped container stand for its substitute."""
+        with DeferredSignals():
+            old = self._replaced[name] = self._services.details[name]
+            self.on_restore(partial(self._go_back, name, old.id))
+            self._services.switch(name, self._staged.pop(name))
+
+    def _go_back(self, name: str, id: str) -> None:
+        kill_each(self._services, [name])
+        self._services.switch(name, id)
+
+    @cached_property
+    def diagnosis(self) -> Diagnosis | None:
+        """See NewContainers."""
+        with suppress(BackendError):  # advice must not change a verdict
+            return diagnose(find_left_behind(self._services, self._system.disks, self._replaced))
+        return None

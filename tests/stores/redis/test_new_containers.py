@@ -1,0 +1,71 @@
+"""The drafted test of `down` and `up` agrees with compose itself, and its remedy works."""
+
+import pytest
+from drafted_suite import expect_verdicts
+from drafting import DOWN, POWER, ROT
+from new_containers import LOST, apply_remedy
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
+
+REDIS = {"image": "straybit-store:redis"}
+QUICK = "--straybit-budgets=recovered=8s"
+ASK = "docker compose exec cache redis-cli"
+UP = "docker compose up --wait"
+HEALTHCHECK = {"healthcheck": {"test": "redis-cli -e get price", "interval": "1s"}}
+
+
+@pytest.mark.parametrize(
+    ("volumes", "cause"),
+    [
+        pytest.param(["kept:/data"], "", id="named"),
+        pytest.param(["/data"], "in /data, in an anonymous volume", id="anonymous"),
+        pytest.param([], "in /data, which is in no volume", id="none"),
+    ],
+)
+def test_compose_agrees(project, volumes, cause):
+    """The user has started this Redis, and the test leaves its container and its data alone."""
+    project.write({"cache": REDIS | HEALTHCHECK | {"volumes": volumes}}, volumes={"kept": {}})
+    project.run(UP)
+    project.run(f"{ASK} set price 19.99")
+    containers = project.run("docker compose ps --all --quiet")
+    project.init()
+    project.edit("# may_restore", "may_restore")
+
+    output = expect_verdicts(project, {DOWN: LOST if cause else "passed MASKED"}, QUICK)
+
+    assert cause in output
+    assert project.run("docker compose ps --all --quiet") == containers
+    assert "19.99" in project.run(f"{ASK} get price")
+    project.run("docker compose down")
+    project.run(UP)
+    assert ("19.99" in project.run(f"{ASK} get price")) == (not cause)
+
+
+def test_a_redis_without_a_volume_gets_the_faults_of_disks(project):
+    """The temporary volume does not hide that a new container loses the data."""
+    project.write({"cache": REDIS})
+    assert "cache keeps its data in /data, which is in no volume" in project.init()
+
+    verdicts = {DOWN: LOST, POWER: LOST, ROT: "passed DETECTED"}
+    output = expect_verdicts(project, verdicts, QUICK)
+
+    assert "Likely cause: cache keeps its data in /data, which is in no volume." in output
+    assert 'cluster.accept_risk("lost writes", "lost old data")' in output
+    apply_remedy(project, output)
+    expect_verdicts(project, {DOWN: "passed MASKED"})
+
+
+def test_a_volume_beside_the_data_is_named(project):
+    """In the user's own container, that folder gets no volume, so its disk is left alone."""
+    command = "--appendonly yes --appendfsync always --dir /tmp"
+    service = REDIS | {"command": command, "volumes": ["kept:/data"]}
+    project.write({"cache": service}, volumes={"kept": {}})
+    project.init()
+    advice = "use the volume that cache has: set `--dir` to /data"
+    assert advice in expect_verdicts(project, {DOWN: LOST, POWER: "passed MASKED"}, QUICK)
+
+    project.run(UP)
+    project.edit("# may_restore", "may_restore")
+    output = expect_verdicts(project, {DOWN: LOST, POWER: "skipped"}, QUICK)
+    assert advice in output
+    assert "`add_volumes` has no effect" in output
