@@ -204,7 +204,9 @@ def test_a_coordinator_gets_one_test():
         holders=["a"],
     )
     assert f"Isolate(node)) as trial:{FAILOVER}" in drafts.tests
-    assert drafts.tests.count('"c"') == drafts.tests.count('Kill("c")') == 1
+    assert drafts.tests.count('Kill("c")') == 1
+    assert 'DownAndUp(["a", "b", "c"])' in drafts.tests, "the store's own test needs it, too"
+    assert drafts.tests.count('"c"') == 2
     assert "cluster.leader()" not in drafts.tests  # that could be the coordinator
     assert "c has no volume to roll back" in drafts.omissions
     assert drafts.budget_s == 90
