@@ -46,6 +46,13 @@ class LogDriver(Connection):
         """Return whether it says that it can no longer send the log up to a position."""
         return False
 
+    def window_end(self) -> int | None:
+        """Return a position that its window has reached, or None if its log is no window.
+
+        A window slides: the node keeps a fixed number of entries, and drops the older ones at once.
+        """
+        return None
+
     def log_size(self) -> int | None:
         """Return how much of its log it is set up to keep, if it tells."""
         return None

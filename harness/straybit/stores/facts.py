@@ -97,6 +97,7 @@ class FullCopyFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `refusal` says that it cannot catch up. Set it only if the store does not repair that by itself.
     `dropped` has the `position` up to which it has dropped its log, if the driver cannot ask.
     `greeting` comes with each start, at the level of the others, and may have the log's `size`.
+    `window` has that `size` if the driver has a `window_end`. It overrides the `default_window`.
 
     `init` drafts a test for at least `min_nodes`, whose logs have at most the `quick_size`.
     `advice` says how to make them shorter. `ReplicationLog` describes the other members.
@@ -107,6 +108,8 @@ class FullCopyFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     refusal: str = ""
     dropped: str = ""
     greeting: str = ""
+    window: str = ""
+    default_window: int = 0
     quick_size: int = 0
     min_nodes: int = 2
     clients: int = 1

@@ -31,6 +31,21 @@ def from_conda(*packages: str) -> Path:
     return _cached("+".join(packages), install)
 
 
+def from_go(*modules: str) -> Path:
+    """Return a folder with the programs of these Go modules, each given as `PATH@VERSION`."""
+
+    def install(folder: Path) -> None:
+        # `go install` would refuse a module that has `replace` directives.
+        folder.mkdir()
+        _run("go", "mod", "init", "server", cwd=folder)
+        _run("go", "get", *modules, cwd=folder)
+        paths = [module.partition("@")[0] for module in modules]
+        # The images are also built without cgo, so that both share Go's cache.
+        _run("go", "build", "-o", ".", *paths, cwd=folder, CGO_ENABLED="0")
+
+    return _cached("+".join(modules).replace("/", "-"), install)
+
+
 def jars_from_maven(*artifacts: str) -> Path:
     """Return a folder with these jars and their dependencies, each as `GROUP:NAME:VERSION`."""
 
@@ -71,12 +86,17 @@ def _maven(folder: Path, *arguments: str) -> None:
     _run("mvn", "--quiet", "--batch-mode", *arguments, "-DoutputDirectory=.", cwd=folder)
 
 
-def _run(name: str, *arguments: str, cwd: Path | None = None) -> None:
-    program = shutil.which(name) or shutil.which(name, path="/usr/local/bin")
+def _run(name: str, *arguments: str, cwd: Path | None = None, **variables: str) -> None:
+    program = shutil.which(name) or shutil.which(name, path="/usr/local/bin:/usr/local/go/bin")
     if program is None:
         pytest.fail(f"This server is fetched with {name}, which is not on the path. Install it.")
     result = subprocess.run(
-        [program, *arguments], cwd=cwd, capture_output=True, text=True, check=False
+        [program, *arguments],
+        cwd=cwd,
+        env=os.environ | variables,
+        capture_output=True,
+        text=True,
+        check=False,
     )
     if result.returncode:
         pytest.fail(f"{name} could not fetch the server:\n{result.stdout}{result.stderr}")

@@ -1,23 +1,41 @@
 # Three members that ask their clients for a certificate. etcdctl finds one in its variables.
 x-node: &node
   image: straybit-store:etcd
-  entrypoint: >-
-    etcd --data-dir /data/etcd --listen-peer-urls http://0.0.0.0:2380
-    --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://localhost:2379
-    --cert-file /tls/server.pem --key-file /tls/server.pem --trusted-ca-file /tls/ca.pem --client-cert-auth
-    --initial-cluster a=http://a:2380,b=http://b:2380,c=http://c:2380
   environment:
+    ETCD_INITIAL_CLUSTER: a=http://a:2380,b=http://b:2380,c=http://c:2380
+    ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
+    ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379
+    ETCD_CERT_FILE: /tls/server.pem
+    ETCD_KEY_FILE: /tls/server.pem
+    ETCD_TRUSTED_CA_FILE: /tls/ca.pem
+    ETCD_CLIENT_CERT_AUTH: "true"
     ETCDCTL_ENDPOINTS: https://localhost:2379
     ETCDCTL_CACERT: /tls/ca.pem
     ETCDCTL_CERT: /tls/client.pem
     ETCDCTL_KEY: /tls/client.pem
-  volumes: ["./tls:/tls:ro"]
   dns: 127.0.0.1
 
 services:
-  a: {<<: *node, command: --name a --initial-advertise-peer-urls http://a:2380}
-  b: {<<: *node, command: --name b --initial-advertise-peer-urls http://b:2380}
-  c: {<<: *node, command: --name c --initial-advertise-peer-urls http://c:2380}
+  a:
+    <<: *node
+    command: >-
+      etcd --data-dir /etcd-data --name a
+      --initial-advertise-peer-urls http://a:2380 --advertise-client-urls https://a:2379
+    volumes: ["data-a:/etcd-data", "./tls:/tls:ro"]
+  b:
+    <<: *node
+    command: >-
+      etcd --data-dir /etcd-data --name b
+      --initial-advertise-peer-urls http://b:2380 --advertise-client-urls https://b:2379
+    volumes: ["data-b:/etcd-data", "./tls:/tls:ro"]
+  c:
+    <<: *node
+    command: >-
+      etcd --data-dir /etcd-data --name c
+      --initial-advertise-peer-urls http://c:2380 --advertise-client-urls https://c:2379
+    volumes: ["data-c:/etcd-data", "./tls:/tls:ro"]
+
+volumes: {data-a: {}, data-b: {}, data-c: {}}
 
 networks:
   default: {internal: true}

@@ -4,21 +4,25 @@ import json
 import subprocess
 from base64 import b64decode
 
-from servers import free_port, program
+from servers import free_port
 
+from .._contract.programs import from_go
 from .._contract.server import HOST, NAMES, KeyServer
+
+MODULES = [f"go.etcd.io/etcd/{name}/v3@v3.7.5" for name in ("server", "etcdctl")]
 
 
 class Etcd(KeyServer):
     kind = "etcd"
 
     def start(self):
+        self._programs = from_go(*MODULES)
         peers = {name: f"http://{HOST}:{free_port()}" for name in NAMES}
         cluster = ",".join(f"{name}={url}" for name, url in peers.items())
         for name in NAMES:
             port = free_port()
             command = [
-                program("etcd", "etcd-server"),
+                self._programs / "server",
                 f"--name={name}",
                 f"--listen-client-urls=http://{HOST}:{port}",
                 f"--advertise-client-urls=http://{HOST}:{port}",
@@ -29,7 +33,7 @@ class Etcd(KeyServer):
             self.add_node(name, port, command)
 
     def ask(self, node, *words):
-        etcdctl = [program("etcdctl", "etcd-client"), f"--endpoints={HOST}:{node.port}"]
+        etcdctl = [self._programs / "etcdctl", f"--endpoints={HOST}:{node.port}"]
         output = subprocess.check_output([*etcdctl, "--write-out=json", *words])
         return json.loads(output)
 

@@ -7,7 +7,7 @@ from drafting import COPY
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 
-SHORT_LOG = ("etcd --data-dir", "etcd --snapshot-count 1000 --data-dir")
+SHORT_LOG = ("etcd --data-dir", "etcd --snapshot-catchup-entries 1000 --data-dir")
 """What straybit advises."""
 
 
@@ -19,9 +19,9 @@ def test_messages_in_flight_do_not_save_a_member(project):
     suite.expect({"test_Pause": COPIED, "test_Isolate": COPIED})
 
 
-def test_a_newer_etcd_has_its_receipt_in_json(project):
-    """The leader is the one that falls behind."""
-    suite = Suite(project, "etcd", SHORT_LOG, ("store:etcd", "store:etcd35"))
+def test_the_default_log_is_outrun(project):
+    """No member logs its compactions. The leader is the one that falls behind."""
+    suite = Suite(project, "etcd")
     project.tests.write_text(project.tests.read_text().replace("follower(", "leader("))
 
     suite.expect({COPY: COPIED})

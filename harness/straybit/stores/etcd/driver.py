@@ -21,6 +21,9 @@ from straybit.stores.settings import StoreSettings
 TOKEN_LIFETIME_S = 60.0
 """A connection logs in again after resting this long. By default, a token lasts for 5 minutes."""
 
+_WINDOW_SINCE = (3, 6)
+_MAX_WINDOW_LAG = 100
+"""A member trims its log after more entries than this: `memorySnapshotCount` in etcd's source."""
 _QUOTA = re.compile(rb"(?m)^etcd_server_quota_backend_bytes (\S+)")
 
 
@@ -151,6 +154,14 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
     def log_end(self) -> int:
         """See LogDriver."""
         return int(self.ask("/v3/maintenance/status", {})["raftIndex"])
+
+    def window_end(self) -> int | None:
+        """See LogDriver. Older versions trim their log only when they save a snapshot."""
+        status = self.ask("/v3/maintenance/status", {})
+        major, minor, *_ = status["version"].split(".")
+        if (int(major), int(minor)) < _WINDOW_SINCE:
+            return None
+        return int(status.get("raftAppliedIndex", 0)) - _MAX_WINDOW_LAG
 
     def write_filler(self) -> int:
         """See LogDriver. This is an entry of Raft, but unlike a put, it leaves no revision."""

@@ -59,13 +59,22 @@ class DrivenLog(ReplicationLog):
             for node in self._store.nodes:
                 if not (lines := self._search(node, facts.greeting)):
                     return f"the output of {node} lacks the lines that would prove one"
-                with self._driver(node) as driver:
-                    size = driver.log_size() or int(lines[-1][1].groupdict().get("size", 0))
-                if size > facts.quick_size:
+                if self._size(node, greeting=lines[-1][1]) > facts.quick_size:
                     return f"trial.outrun_log() may take over a minute, unless you {facts.advice}"
         except OSError as error:
             return f"the size of its log is not known: {error}"
         return ""
+
+    def _size(self, node: str, *, greeting: re.Match[str]) -> int:
+        with self._driver(node) as driver:
+            if driver.window_end() is not None:
+                return self._window_size(node)
+            return driver.log_size() or int(greeting.groupdict().get("size", 0))
+
+    def _window_size(self, node: str) -> int:
+        """Return what the node logged at its start. Too small a default leads to no verdict."""
+        lines = self._search(node, self._facts.window) if self._facts.window else []
+        return int(lines[-1][1]["size"]) if lines else self._facts.default_window
 
     def disconnect(self, node: str, away: Collection[str]) -> None:
         """See ReplicationLog."""
@@ -91,6 +100,8 @@ class DrivenLog(ReplicationLog):
     def has_dropped(self, node: str, position: int) -> bool:
         """See ReplicationLog. Lines from before a restored disk may name later positions."""
         with self._driver(node) as driver:
+            if (end := driver.window_end()) is not None:
+                return end - self._window_size(node) > position
             if not self._facts.dropped:
                 return driver.has_dropped(position)
         lines = self._search(node, f"{self._facts.dropped}|{self._facts.greeting}")

@@ -16,13 +16,13 @@ SYNCED = "MASTER <-> REPLICA sync: Finished with success"
 COMPACTED = "etcdserver: compacted raft log at 95001"
 
 
-def log_of(kind, *lines, without_log=(), is_temporary=True):
+def log_of(kind, *lines, without_log=(), is_temporary=True, window_end=None):
     """The node `a` has logged one line a second, and `b` only the first."""
     output = {"a": list(enumerate(lines)), "b": list(enumerate(lines[:1]))}
     services = SimpleNamespace(
         log=output.get, clock=SimpleNamespace(from_unix=float), without_log=lambda: without_log
     )
-    driver = Mock(driver_for(kind), log_size=lambda: None)
+    driver = Mock(driver_for(kind), log_size=lambda: None, window_end=lambda: window_end)
     store = Store(kind, dict.fromkeys(output, ()), lambda *_: driver)
     return DrivenLog(store, FACTS[kind], services=services, is_temporary=is_temporary)
 
@@ -59,6 +59,24 @@ def test_a_compaction_counts_only_if_it_passes_the_mark(kind, line):
 def test_a_compaction_from_before_a_start_does_not_count():
     """The node's disk may have been rolled back."""
     assert not log_of("etcd", COMPACTED, "snapshot count = 100000").has_dropped("a", 1)
+
+
+@pytest.mark.parametrize(
+    ("line", "start"), [('"snapshot-catchup-entries":8000', 12_000), ("a later line", 15_000)]
+)
+def test_a_window_needs_no_line_about_a_compaction(line, start):
+    """It has the default size if the output no longer shows the start of the node."""
+    log = log_of("etcd", line, window_end=20_000)
+    assert log.has_dropped("a", start - 1)
+    assert not log.has_dropped("a", start)
+
+
+def test_only_the_size_of_a_window_decides_on_the_draft():
+    """The interval of the snapshots does not matter then."""
+    greeting = '"snapshot-count":{},"snapshot-catchup-entries":{}'
+    assert log_of("etcd", greeting.format(100_000, 5000), window_end=0).why_not_drafted() == ""
+    long_log = log_of("etcd", greeting.format(1000, 50_000), window_end=0)
+    assert "--snapshot-catchup-entries" in long_log.why_not_drafted()
 
 
 def test_a_test_is_drafted_only_for_a_short_log_with_evidence():
