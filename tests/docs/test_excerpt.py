@@ -15,6 +15,7 @@ from straybit.chaos.history.records import (
     RecoveryStart,
     TrialHistory,
 )
+from straybit.chaos.history.survey import NodeSurvey, StoreSurvey
 from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.workload.values import make_key
 from straybit.report.console.accounts import account_for_trial
@@ -62,6 +63,8 @@ def history_of_a_power_failure():
 def test_the_failure_and_its_row_are_worded_as_in_the_readme():
     """If not, run the drafted suite on Sentinel again, and paste from its output."""
     history = history_of_a_power_failure()
+    node = NodeSurvey(settings={"appendonly": "yes", "appendfsync": "everysec"})
+    history.surveys = (StoreSurvey(name="redis", nodes=dict.fromkeys(NODES, node)),)
     record = judge_history(history)
     account = account_for_trial(record, history, None)
     advice = explain_history(
@@ -69,7 +72,6 @@ def test_the_failure_and_its_row_are_worded_as_in_the_readme():
         find_risks(TrialFindings(history)),
         processes={node: ["redis-server *:6379"] for node in NODES},
         groups={},
-        driven=[],
     )
     data = record_data(history, zero=0)
     row = row_of(ReportedTest(test=TEST, accounts=(account,), data=(data,)), "failed")

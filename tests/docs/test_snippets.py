@@ -125,8 +125,7 @@ def test_the_readme_shows_drafted_tests_and_their_advice():
         assert f"def test_{title.replace(' ', '_')}" in "".join(templates.ORDER)
 
     facts = (ROOT / "harness/straybit/stores/redis/facts.toml").read_text()
-    cause, remedy = re.findall(r"(?:Likely cause|To prevent it): ([^.]+)", output.code)
-    assert cause in facts
+    (remedy,) = re.findall(r"To prevent it: ([^.]+)", output.code)
     assert remedy in facts
 
 

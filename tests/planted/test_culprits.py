@@ -47,7 +47,7 @@ class Failure:
 
     def advice(self, processes=PROCESSES):
         history, risks = history_behind(self.error), risks_behind(self.error)
-        lines = explain_history(history, risks, processes=processes, groups=GROUPS, driven=[])
+        lines = explain_history(history, risks, processes=processes, groups=GROUPS)
         return "\n".join(lines)
 
 
@@ -104,7 +104,7 @@ def test_each_harm_has_its_own_store(fail, nodes):
     harms = lose_a_write(nodes, "postgres"), refuse_writes(nodes["gossip-2"])
     failure = fail("gossip-3", lambda: [harm() for harm in harms])
     assert "postgres had acknowledged were missing and etcd did not fully" in failure.headline
-    assert "Likely cause in postgres: with `synchronous_commit` off" in failure.advice()
+    assert "Possible cause in postgres: a commit returns" in failure.advice()
     assert 'Cause of "no recovery" in etcd: unknown' in failure.advice()
 
 
@@ -112,7 +112,7 @@ def test_both_stores_get_advice_for_the_same_harm(fail, nodes):
     """Only the store that was killed has a known cause."""
     failure = fail("gossip-3", lose_a_write(nodes, "etcd", "postgres"))
     assert failure.row.data == "2 lost in etcd and postgres"
-    assert "Likely cause in postgres" in failure.advice()
+    assert "Possible cause in postgres" in failure.advice()
     assert 'Cause of "lost writes" in etcd: unknown' in failure.advice()
 
 

@@ -22,6 +22,7 @@ from straybit.targets.compose.description.own_file import split_files
 from straybit.targets.compose.description.unusable import why_empty, why_unreadable
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.draft import SuiteDraft
+from straybit.targets.compose.scaffold.risks import list_risks
 from straybit.targets.compose.scaffold.watch import watch_application
 from straybit_faults.client import ProxyError
 
@@ -124,6 +125,10 @@ def _draft_suite(folder: Path, file: Path) -> None:
             click.echo(f"  {gate.quote(blank)}")
         click.echo("Until then, the tests of these services cannot run.")
         click.echo(f"More tests may fit after that. To get them, delete {TESTS}, and repeat init.")
+    if risks := list_risks(seen):
+        click.echo("These risks show without any test, worst first:")
+        for risk in risks:
+            click.echo(f"  {gate.quote(risk)}")
     click.echo("Then run the suite:" if blanks else "Run the suite:")
     click.echo(f"  pytest {shlex.quote(str(folder))}")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 
+from straybit.chaos.history.survey import NodeRole
 from straybit.chaos.workload.stores.broker import BrokerConnection
 from straybit.stores.driver import C, Driver
 from straybit.stores.node import S
@@ -31,6 +32,10 @@ class BrokerDriver(Driver[S, C], BrokerConnection):
         """See LeaderQuery. Each topic has its own leader, so this is about that of the test."""
         self._connected()  # a node that is down must not keep the others from creating it
         self.require_leader_of(self.run.topics.ensure(self))
+
+    def role(self) -> NodeRole:
+        """See Driver. Without a topic, no node has one."""
+        return NodeRole.UNKNOWN if self.run.topics.current is None else super().role()
 
     def remove_data(self) -> None:
         """See Driver."""

@@ -18,16 +18,20 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import ClassVar, Generic, Self, TypeVar
 
+from straybit.chaos.history.survey import NodeRole
 from straybit.chaos.workload.stores.connection import Kind, LeaderQuery, RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.chaos.workload.stores.room import Room
 from straybit.stores.listeners import Listener
 from straybit.stores.node import S, StoreNode
 from straybit.stores.settings import StoreSettings
+from straybit.stores.surveyor import Surveyor
 
 C = TypeVar("C")
 T = TypeVar("T")
 
+ROLE_LIFETIME_S = 0.1
+"""For how long a node counts as a leader before it is asked again."""
 IDLE_S = 0.02
 """A connection that has rested for this long is checked before its use."""
 
@@ -74,6 +78,8 @@ class Driver(LeaderQuery, Generic[S, C]):
     """Whether no set-up has equal nodes. Otherwise, the nodes are asked before the first write."""
     removes_through_any_node = False
     """Whether `remove_data` on any one node is enough. Otherwise, each leader is asked."""
+    only_leaders_write = False
+    """Whether a follower refuses each new key or message. Otherwise, it passes that on."""
     max_idle_s = math.inf
     """How long a login lasts without a request."""
     server_errors: ClassVar[tuple[type[Exception], ...]] = (ServerError,)
@@ -91,6 +97,7 @@ class Driver(LeaderQuery, Generic[S, C]):
         self._incarnation: object = None
         self._descriptor: int | None = None
         self._used_at = 0.0
+        self._leads_until = 0.0
         self._peers: dict[str, Self] = {}
 
     # -- what each driver defines ------------------------------------------------------------------
@@ -120,6 +127,18 @@ class Driver(LeaderQuery, Generic[S, C]):
     @abstractmethod
     def require_login(self) -> None:
         """Raise OSError unless the node answers this user."""
+
+    def surveyor(self) -> Surveyor:
+        """Return what answers the questions of a survey, through this connection."""
+        return Surveyor()
+
+    def role(self) -> NodeRole:
+        """Return what the node says of itself. This writes nothing."""
+        try:
+            self.require_leader()
+        except FollowerError:
+            return NodeRole.FOLLOWER
+        return NodeRole.LEADER
 
     def find_listeners(self) -> Iterable[Listener]:
         """Yield whatever else would get this run's writes. It writes nothing itself.
@@ -161,6 +180,14 @@ class Driver(LeaderQuery, Generic[S, C]):
         if time.monotonic() - began >= self.timeout_s:
             return TimeoutError(f"no reply within {self.timeout_s:g} s")
         return OSError(self._explain(error))
+
+    def _refuse_on_follower(self) -> None:
+        """Call this before a write that a follower may take, and would never pass on."""
+        with before_sending():
+            self._connected()
+            if time.monotonic() >= self._leads_until:
+                self.require_leader()
+                self._leads_until = time.monotonic() + ROLE_LIFETIME_S
 
     def _wherever(self, send: Callable[[Self], T]) -> T:
         """Send a request here, or else to the node that this one names."""
@@ -223,6 +250,7 @@ class Driver(LeaderQuery, Generic[S, C]):
 
     def _disconnect(self) -> None:
         self._client = self._descriptor = None
+        self._leads_until = 0.0
         with suppress(Exception):  # the server may be gone
             self._cleanup.close()
 

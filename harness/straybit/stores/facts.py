@@ -73,9 +73,12 @@ class FailoverMode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The usual `cause` of a `risk` after one of these `faults`. It may bring the risks `also`.
+    """A `cause` of a `risk` after one of these `faults`. It may bring the risks `also`.
 
-    It applies if `process` is in a command line of some node, and the driver has these `settings`.
+    It applies if `process` is in a command line of some node, and with `needs_failover`,
+    only if another node has become the leader.
+    `when` has a pattern for the whole value of some settings, of a node or of the description.
+    Unless the survey shows that they all match on one node, the cause is at most possible.
     `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
     """
 
@@ -84,7 +87,8 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cause: str
     also: tuple[Risk, ...] = ()
     process: str = ""
-    settings: dict[str, str | int | bool] = {}
+    needs_failover: bool = False
+    when: dict[str, str] = {}
     manual: str = ""
     remedy: str = ""
 
@@ -148,6 +152,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Raise `recovery_budget_s` if the default timers of the store need more.
     With `can_coordinate`, other stores may elect their leaders in it.
     `data_marker` is a pattern for a path that each of its data folders has, relative to that.
+    `in_config` has the default of each setting that the survey must read in the configuration file.
     `folder_setting` is the option or variable that chooses this folder.
 
     The remaining facts are about its public images.
@@ -184,6 +189,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     can_coordinate: bool = False
     data_marker: str = ""
     folder_setting: str = ""
+    in_config: dict[str, str] = {}
     failovers: tuple[FailoverMode, ...] = ()
     weaknesses: tuple[Weakness, ...] = ()
     full_copy: FullCopyFacts | None = None

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
 
-from . import failures, footprint, keys, messages, nodes
+from . import failures, footprint, keys, messages, nodes, surveys
 from .drivers import Driver, Kind, LogDriver, driver_for
 from .run import Run
 from .server import Server
@@ -58,6 +58,8 @@ def _about_the_store(
     yield _named(failures.a_late_reply_is_a_timeout, prepare=writes[0])
     yield _named(nodes.only_the_leader_says_that_it_leads, prepare=writes[0])
     yield _named(footprint.a_login_writes_nothing)
+    yield _named(surveys.a_survey_has_the_roles_and_decides_each_weakness, prepare=writes[0])
+    yield _named(surveys.a_survey_lists_the_users_data_and_changes_nothing)
     for place in ({}, *server_type.other_places):
         removal = footprint.only_the_data_of_the_run_is_removed
         yield _named(removal, *place, prepares=writes, place=place)

@@ -1,13 +1,16 @@
 """All that the tests of drivers take from straybit, so that a move there changes only this file."""
 
+from straybit.chaos.history.survey import NodeRole
 from straybit.chaos.workload.stores.broker import Message
 from straybit.chaos.workload.stores.connection import Kind, RefusedError, UnmetError
 from straybit.chaos.workload.stores.keys import RelayedValues
 from straybit.chaos.workload.values import make_key, message_of, text_of
 from straybit.stores.capabilities import LogDriver
-from straybit.stores.catalog import driver_for
+from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.driver import Driver, FollowerError
 from straybit.stores.node import StoreNode, StoreRun
+from straybit.stores.survey import survey_store
+from straybit.stores.weaknesses import Presence, assess
 
 __all__ = [
     "Driver",
@@ -15,13 +18,18 @@ __all__ = [
     "Kind",
     "LogDriver",
     "Message",
+    "NodeRole",
+    "Presence",
     "RefusedError",
     "RelayedValues",
     "StoreNode",
     "StoreRun",
     "UnmetError",
+    "assess",
     "driver_for",
+    "facts_for",
     "make_key",
     "message_of",
+    "survey_store",
     "text_of",
 ]

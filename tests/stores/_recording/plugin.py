@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import shutil
 from collections.abc import Callable
-from typing import Any
 from weakref import WeakKeyDictionary
 
 import msgspec
@@ -17,7 +16,6 @@ from straybit.journal.suite import ERROR
 from straybit.pytest_plugin.reports import CLUSTER_TEST, SUMMARY, UNPROVEN
 from straybit.quoting import gate
 from straybit.report.suite.story import ReportedTest
-from straybit.stores.settings import StoreSettings
 
 from .context import FOLDER, Context, Expectation, LiveTest, TrialContext
 from .printout import print_test
@@ -88,7 +86,6 @@ def _context_of(item: pytest.Item) -> Context:
         trials={trial.id: _context_of_trial(trial) for trial in trials.made},
         processes=host.services.processes,
         groups={name: list(nodes) for name, nodes in host.services.hints.groups.items()},
-        driven=[_without_login(store.settings) for store in host.driven],
     )
     return gate.mask_data(context)
 
@@ -96,8 +93,3 @@ def _context_of(item: pytest.Item) -> Context:
 def _context_of_trial(trial: Trial) -> TrialContext:
     expectations = tuple(_EXPECTATIONS.get(trial, ()))
     return TrialContext(expectations=expectations, suspects=tuple(trial._suspects))
-
-
-def _without_login(settings: StoreSettings) -> dict[str, Any]:
-    members = msgspec.to_builtins(settings)
-    return {name: value for name, value in members.items() if name not in settings.texts()}

@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from types import SimpleNamespace
 
-import msgspec
-
 from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.record import judge_history
@@ -23,7 +21,6 @@ from straybit.chaos.trial.trials import Trials
 from straybit.journal.suite import ERROR, FAILED, PASSED
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.suite.story import ReportedTest, list_accounts, list_spans
-from straybit.stores.catalog import driver_for
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.flip import Flip
@@ -86,13 +83,7 @@ class _RecordedSystem(InstrumentedSystem):
 
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
         context = self._context
-        driven = [
-            msgspec.convert(members, driver_for(members["kind"]).settings_type)
-            for members in context.driven
-        ]
-        return explain_history(
-            history, risks, processes=context.processes, groups=context.groups, driven=driven
-        )
+        return explain_history(history, risks, processes=context.processes, groups=context.groups)
 
 
 class _RecordedTrial(Trial):

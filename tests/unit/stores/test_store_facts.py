@@ -7,12 +7,10 @@ import pytest
 
 import straybit
 from straybit.backends.containers.details import Config, ContainerDetails
-from straybit.chaos.checkers.data.protocol import Risk
 from straybit.stores.catalog import known_kinds, known_stores
-from straybit.stores.roles import RoleMatch, match_roles, store_in
+from straybit.stores.roles import RoleMatch, match_roles
 from straybit.targets.compose.containers.programs import guess_store
 from straybit.targets.compose.description.stores import parse_store
-from straybit.targets.compose.evidence.remedies import explain_risks
 
 
 @pytest.mark.parametrize(
@@ -111,17 +109,3 @@ def test_a_store_is_guessed_before_it_starts(image, command, group):
     """Its image or its command names it."""
     store = guess_store(ContainerDetails(config=Config(image=image, cmd=tuple(command.split()))))
     assert (store and store.group) == group
-
-
-@pytest.mark.parametrize(
-    ("risks", "phrases"),
-    [
-        ([Risk.LOST_WRITES], ["Likely cause", "behaviour: yes", "--appendfsync always"]),
-        ([Risk.CRASH], ['Cause of "crash": unknown', "may be a bug"]),
-    ],
-)
-def test_only_the_documented_harm_is_called_documented(risks, phrases):
-    """A page on lost writes excuses no crash."""
-    redis = store_in(["redis-server *:6379"])
-    lines = explain_risks(redis, risks, faults={"PowerLoss"}, command_lines=[])
-    assert all(phrase in line for phrase, line in zip(phrases, lines, strict=True))

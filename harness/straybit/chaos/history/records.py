@@ -12,6 +12,7 @@ import msgspec
 from straybit.chaos.history.full_copy import FullCopy
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
+from straybit.chaos.history.survey import StoreSurvey
 from straybit.lost_time import LostTime
 from straybit.target import Answer, Exit, Notice, Step
 from straybit_faults.receipt import Receipt
@@ -276,6 +277,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The machine of each service."""
     application_replicas: tuple[str, ...] | None = None
     """See `System`."""
+    surveys: tuple[StoreSurvey, ...] = ()
+    """One for each store with a driver. In a storm, they are from before its first round."""
     unsteady: tuple[str, ...] = ()
     """What was already wrong."""
     earlier_damage: tuple[DamagedAnswer, ...] = ()

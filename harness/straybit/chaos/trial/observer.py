@@ -104,6 +104,7 @@ class Observer:
         self.workloads = start.workloads
         self.history.why_no_data = start.why_none
         if start.workloads is not None:
+            self.history.surveys = start.workloads.surveys
             for workload in start.workloads:
                 workload.join(self.history)
             self.fetch_log()

@@ -12,6 +12,7 @@ from functools import partial
 
 from straybit.chaos.errors import EarlyLossError, InvalidTrial, TargetError, UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
+from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.catalog import BY_NAME, WORKLOADS, WorkloadType
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import (
@@ -188,7 +189,8 @@ class Workloads:
             if error.is_loss and must_work and self.fails_on_early_loss:
                 raise EarlyLossError(str(error)) from None
             return WorkloadStart(why_none=str(error), is_doubt=must_work)
-        return self._start(workloads)
+        surveys = (store.survey(self._log.cut_off()) for store in self.stores_in_use)
+        return self._start(workloads, tuple(filter(None, surveys)))
 
     def _review_rooms(self) -> str:
         """Return why some store must not be written. During a fault, the last answers hold."""
@@ -248,7 +250,8 @@ class Workloads:
         if earlier is None:
             reason = "straybit did not see the fault begin" if self.stores_in_use else ""
             return WorkloadStart(why_none=reason)
-        return self._start(list(filter(None, (workload.resumed() for workload in earlier))))
+        resumed = list(filter(None, (workload.resumed() for workload in earlier)))
+        return self._start(resumed, earlier.surveys)
 
     def check_and_end(self) -> None:
         """Like `end`, but raise TrialFailed for harm that no trial has judged."""
@@ -263,7 +266,9 @@ class Workloads:
         if workload is not None:
             workload.stop()
 
-    def _start(self, workloads: Sequence[Workload]) -> WorkloadStart:
+    def _start(
+        self, workloads: Sequence[Workload], surveys: tuple[StoreSurvey, ...]
+    ) -> WorkloadStart:
         conditions = Conditions(
             must_wait=self._log.selects_messages,
             has_fault=lambda: bool(self._log.active),
@@ -273,6 +278,7 @@ class Workloads:
         )
         self.current = WorkloadSet(workloads, self.clock, conditions)
         self.current.goes_on = self._storm is not None
+        self.current.surveys = surveys
         self.current.start()
         return WorkloadStart(self.current)
 

@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import TypeVar
 
+from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.capabilities import Rusher, ValueWriter
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions, Workload, on_each
@@ -34,6 +35,7 @@ class WorkloadSet:
         """When stores with probes of their own get no more steady work, until the next `start`."""
         self.goes_on = False
         """Whether a storm needs them for another round."""
+        self.surveys: tuple[StoreSurvey, ...] = ()
 
     def __iter__(self) -> Iterator[Workload]:
         return iter(self._workloads)

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 from base64 import b64decode
 from collections.abc import Collection, Mapping
+from functools import partial
 from os.path import commonprefix
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.stores.capabilities import LogDriver
+from straybit.stores.consul.survey import ConsulSurveyor
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.http import HttpDriver, StatusError
 from straybit.stores.keys import ABSENT_KEY, ranges_of
@@ -91,6 +93,10 @@ class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
         """See LeaderQuery."""
         if self._statistics().get("leader") != "true":
             raise FollowerError
+
+    def surveyor(self) -> ConsulSurveyor:
+        """See Driver."""
+        return ConsulSurveyor(partial(self._ask, "GET"))
 
     def require_health(self) -> None:
         """See Driver."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 from collections.abc import Collection, Iterator, Mapping
+from functools import partial
 from http.client import HTTPConnection
 from typing import Any, ClassVar, NamedTuple
 
@@ -23,6 +24,7 @@ from straybit.stores.elasticsearch.settings import (
     IndexSettings,
     users_settings,
 )
+from straybit.stores.elasticsearch.survey import ElasticsearchSurveyor
 from straybit.stores.http import HttpDriver, StatusError
 from straybit.stores.keys import batches_of
 from straybit.stores.listeners import Listener
@@ -267,6 +269,10 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver)
         leaders = primaries if state.copies else [state.master]
         if not state.master or self._own_id() not in leaders:
             raise FollowerError
+
+    def surveyor(self) -> ElasticsearchSurveyor:
+        """See Driver."""
+        return ElasticsearchSurveyor(partial(self._ask, "GET"), self._indices, self.run.name)
 
     def require_health(self) -> None:
         """See Driver. The user's indices may be yellow, which is usual on a single node."""

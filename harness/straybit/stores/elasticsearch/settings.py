@@ -12,8 +12,8 @@ from typing import Any, ClassVar, Literal
 
 from straybit.stores.settings import Count, StoreSettings
 
-_DURABILITY = "index.translog.durability"
-_REPLICAS = "index.number_of_replicas"
+DURABILITY = "index.translog.durability"
+REPLICAS = "index.number_of_replicas"
 _AUTO_REPLICAS = "index.auto_expand_replicas"
 _IGNORED_PREFIXES = (".", "top_queries-", "security-auditlog-", "straybit_")
 """Those of the server's own indices, and of what earlier runs have left."""
@@ -52,22 +52,26 @@ class ElasticsearchSettings(StoreSettings, frozen=True, kw_only=True):
             durability = "async" if any(map(_is_async, users)) else "request"
         if replicas == "auto":
             replicas = 0 if any(map(_has_no_replica, users)) else max(data_nodes - 1, 0)
-        return {_DURABILITY: durability, _REPLICAS: str(replicas)}
+        return {DURABILITY: durability, REPLICAS: str(replicas)}
 
 
 def _is_async(settings: IndexSettings) -> bool:
-    return settings.get(_DURABILITY, "").lower() == "async"
+    return settings.get(DURABILITY, "").lower() == "async"
 
 
 def _has_no_replica(settings: IndexSettings) -> bool:
-    return settings.get(_REPLICAS) == "0" and settings.get(_AUTO_REPLICAS, "false") == "false"
+    return settings.get(REPLICAS) == "0" and settings.get(_AUTO_REPLICAS, "false") == "false"
+
+
+def users_indices(indices: _Json) -> dict[str, IndexSettings]:
+    """Return the settings of those indices that are neither the server's nor straybit's."""
+    names = (name for name in indices if _is_users([name.removeprefix(_DATA_STREAM_PREFIX)]))
+    return {name: _settings_in(indices[name]) for name in names}
 
 
 def users_settings(get: Callable[[str], _Json], indices: _Json) -> Iterator[IndexSettings]:
     """Yield the settings of the user's indices and templates. `get` asks the server for a path."""
-    for name, index in indices.items():
-        if _is_users([name.removeprefix(_DATA_STREAM_PREFIX)]):
-            yield _settings_in(index)
+    yield from users_indices(indices).values()
     for template in get("_template?filter_path=*.index_patterns,*.settings").values():
         if _is_users(template.get("index_patterns", ())):
             yield _settings_in(template)

@@ -14,6 +14,7 @@ from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.stores.capabilities import LogDriver
 from straybit.stores.driver import FollowerError, LoginError
+from straybit.stores.etcd.survey import EtcdSurveyor
 from straybit.stores.http import HttpDriver, HttpReply, StatusError, exchange
 from straybit.stores.keys import ABSENT_KEY, BATCH, ranges_of
 from straybit.stores.settings import StoreSettings
@@ -128,6 +129,10 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
         status = self.ask("/v3/maintenance/status", {})
         if status.get("leader") != status["header"]["member_id"]:
             raise FollowerError
+
+    def surveyor(self) -> EtcdSurveyor:
+        """See Driver."""
+        return EtcdSurveyor(self.ask)
 
     def require_health(self) -> None:
         """See Driver. The member checks its alarms, and makes a read that needs a quorum."""

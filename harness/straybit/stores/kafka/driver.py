@@ -15,6 +15,7 @@ from functools import partial
 from typing import Self
 
 from straybit.chaos.workload.stores.broker import LogReader
+from straybit.stores.kafka.survey import KafkaSurveyor
 
 # On Python 3.11 and 3.12, the library loads each of its schemas with a deprecated function.
 with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
@@ -54,6 +55,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
     """Each topic has one partition, whose leader takes the messages."""
 
     settings_type = KafkaSettings
+    only_leaders_write = True
     kinds = LOG_KINDS
     server_errors = (ServerError, errors.BrokerResponseError)
 
@@ -159,6 +161,10 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
         """See BrokerDriver."""
         if self._leader_of(topic) != self._own_id:
             raise FollowerError
+
+    def surveyor(self) -> KafkaSurveyor:
+        """See Driver."""
+        return KafkaSurveyor(self._request, self.run.topics.current)
 
     def require_health(self) -> None:
         """See Driver. A replica of the test's topic must also be in sync."""

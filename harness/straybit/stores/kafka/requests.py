@@ -27,7 +27,7 @@ from straybit.stores.kafka.records import PARTITION
 
 PAGE_BYTES = 1 << 20
 
-_BROKER_RESOURCE = 4
+_TOPIC_RESOURCE, _BROKER_RESOURCE = 2, 4
 _CONSUMER, _ANY_REPLICA = -1, -2
 _LATEST, _EARLIEST = -1, -2
 
@@ -77,6 +77,34 @@ def find_own_id(channel: Channel, ids: Collection[int]) -> int | None:
             _check(result.error_code)
             return int(result.resource_name)
     return None
+
+
+def count_copies(channel: Channel) -> dict[str, int]:
+    """Return the fewest replicas of any partition, for each topic that the login may see."""
+    request = MetadataRequest(version=7, topics=None, allow_auto_topic_creation=False)
+    return {
+        topic.name: min(len(partition.replica_nodes) for partition in topic.partitions)
+        for topic in channel.ask(request).topics
+        if topic.partitions
+    }
+
+
+def topic_configs(
+    channel: Channel, topics: Collection[str], names: Sequence[str]
+) -> dict[str, dict[str, str]]:
+    """Return some settings in force for each of these topics that still exists."""
+    resources = [
+        DescribeConfigsRequest.DescribeConfigsResource(
+            resource_type=_TOPIC_RESOURCE, resource_name=topic, configuration_keys=list(names)
+        )
+        for topic in topics
+    ]
+    configs = {}
+    for result in channel.ask(DescribeConfigsRequest(version=2, resources=resources)).results:
+        with suppress(errors.UnknownTopicOrPartitionError):
+            _check(result.error_code)
+            configs[result.resource_name] = {one.name: one.value for one in result.configs}
+    return configs
 
 
 def create_topic(

@@ -15,6 +15,7 @@ from straybit.stores.capabilities import CandidacyQuery, Flusher
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.listeners import Listener
+from straybit.stores.mongodb.survey import MongodbSurveyor
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 
 _Document = dict[str, Any]
@@ -68,6 +69,7 @@ class MongodbDriver(KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery
     """Each client talks to one member, and so needs none of the names that the members announce."""
 
     settings_type = MongodbSettings
+    only_leaders_write = True
     server_errors = (errors.OperationFailure, errors.NotPrimaryError)
     _has_collection = False
 
@@ -239,6 +241,10 @@ class MongodbDriver(KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery
     def flush(self) -> None:
         """See Flusher. A member waits 15 s before it shuts down, so it is killed before that."""
         self._admin("fsync")
+
+    def surveyor(self) -> MongodbSurveyor:
+        """See Driver."""
+        return MongodbSurveyor(self._request, w=self.settings.w, journal=self.settings.journal)
 
     def require_health(self) -> None:
         """See Driver."""

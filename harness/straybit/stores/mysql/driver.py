@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, ClassVar, Literal
@@ -12,11 +11,9 @@ import pymysql
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.stores.driver import FollowerError, LoginError, before_sending
+from straybit.stores.mysql.survey import MysqlSurveyor
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
-
-ROLE_LIFETIME_S = 0.1
-"""For how long a node counts as a primary before it is asked again."""
 
 
 class _SyntaxError(RefusedError):
@@ -62,8 +59,8 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
     """
 
     settings_type = MysqlSettings
+    only_leaders_write = True
     on_conflict = "ON DUPLICATE KEY UPDATE value = VALUES(value)"
-    _leads_until = 0.0
     _uses_database = False
 
     def _open(self) -> pymysql.Connection[Any]:
@@ -82,7 +79,6 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
         self._cleanup.callback(connection.close)
         if settings.wsrep_sync_wait != DEFAULT:
             connection.query(f"SET wsrep_sync_wait = {settings.wsrep_sync_wait}")
-        self._leads_until = 0.0
         self._uses_database = False
         return connection
 
@@ -127,11 +123,8 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
         return f"x'{value.hex()}'"
 
     def _change(self, sql: str) -> int:
+        self._refuse_on_follower()
         with before_sending():
-            self._connected()
-            if time.monotonic() >= self._leads_until:
-                self.require_leader()
-                self._leads_until = time.monotonic() + ROLE_LIFETIME_S
             if not self._uses_database:
                 with suppress(NoTableError):  # the change then creates it
                     self._use_database()
@@ -167,6 +160,10 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
         if most_per_user > 0:
             ((own,),) = self.ask(_OWN_CONNECTIONS).rows
             yield Limit("max_user_connections", most_per_user, own, Unit.CONNECTIONS)
+
+    def surveyor(self) -> MysqlSurveyor:
+        """See Driver."""
+        return MysqlSurveyor(self._records, self._sources)
 
     def require_health(self) -> None:
         """See Driver."""

@@ -32,6 +32,7 @@ from straybit.stores.listeners import Listener
 from straybit.stores.nats import room as nats_room
 from straybit.stores.nats.copy import read_copy
 from straybit.stores.nats.pull import Puller, message_in
+from straybit.stores.nats.survey import NatsSurveyor
 from straybit.stores.node import StoreRun
 from straybit.stores.settings import Count, StoreSettings
 
@@ -293,6 +294,17 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
         """See BrokerDriver."""
         if self._group_of(topic).leader != self._server["server_name"]:
             raise FollowerError
+
+    def surveyor(self) -> NatsSurveyor:
+        """See Driver."""
+        return NatsSurveyor(self._greeting, self._streams_from)
+
+    def _greeting(self) -> Mapping[str, Any]:
+        self._connected()
+        return self._server
+
+    def _streams_from(self, offset: int) -> Sequence[api.StreamInfo]:
+        return self._ask(lambda jetstream: jetstream.streams_info(offset))
 
     def require_health(self) -> None:
         """See Driver. The workload reports a stream that is gone."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
+from dataclasses import replace
 from typing import ClassVar, Literal
 
+import msgspec
 import pg8000.native
 from pg8000.exceptions import DatabaseError
 
@@ -16,6 +18,7 @@ from straybit.stores.capabilities import LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.listeners import Listener
 from straybit.stores.postgres import patroni
+from straybit.stores.postgres.survey import PostgresSurveyor
 from straybit.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
 
@@ -112,6 +115,7 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
     """A standby answers reads, and refuses writes."""
 
     settings_type = PostgresSettings
+    only_leaders_write = True
     server_errors = (DatabaseError,)
     on_conflict = "ON CONFLICT (name) DO UPDATE SET value = excluded.value"
 
@@ -170,6 +174,15 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
         """See LeaderQuery."""
         if self._is_standby():
             raise FollowerError
+
+    def surveyor(self) -> PostgresSurveyor:
+        """See Driver."""
+        return PostgresSurveyor(self, self._in_database)
+
+    def _in_database(self, database: str) -> closing[PostgresDriver]:
+        changes = {"database": database, "synchronous_commit": DEFAULT}
+        node = replace(self.node, settings=msgspec.structs.replace(self.settings, **changes))
+        return closing(PostgresDriver(node, self.timeout_s))
 
     def require_health(self) -> None:
         """See Driver."""

@@ -17,11 +17,13 @@ from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.rabbitmq.channel import Channel, ClosedError
 from straybit.stores.rabbitmq.status import (
     QueueStatus,
+    evaluate_json,
     node_limits,
     node_status,
     queue_status,
     save_queue_names,
 )
+from straybit.stores.rabbitmq.survey import RabbitSurveyor
 from straybit.stores.settings import StoreSettings
 
 PREFETCH = 50
@@ -172,6 +174,14 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
         """
         with self._request() as channel:
             _set_prefetch(channel)
+
+    def surveyor(self) -> RabbitSurveyor:
+        """See Driver."""
+        return RabbitSurveyor(self._evaluate)
+
+    def _evaluate(self, expression: str) -> object:
+        self.require_login()
+        return evaluate_json(self.node, expression)
 
     def require_health(self) -> None:
         """See Driver."""

@@ -8,6 +8,7 @@ but starts a virtual machine each time. Erlang's small `erl_call` is tried first
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 from collections.abc import Iterator
@@ -153,6 +154,13 @@ def save_queue_names(node: StoreNode[Any]) -> None:
     are older, so that would be a failure which only straybit's queue has.
     """
     _evaluate(node, f"Timeout = {QUORUM_TIMEOUT_MS}, {_SAVE_NAMES}")
+
+
+def evaluate_json(node: StoreNode[Any], expression: str) -> Any:  # noqa: ANN401 - JSON
+    """Return the value of an Erlang expression. It travels as bytes, which no tool reformats."""
+    text = f"iolist_to_binary(rabbit_json:encode(begin {expression} end))"
+    fields = _evaluate(node, f"list_to_tuple([answer | binary_to_list({text})])")
+    return json.loads(bytes(map(int, fields)))
 
 
 def _variables(queue: str, vhost: str) -> str:

@@ -23,6 +23,7 @@ from straybit.stores.capabilities import LateSaver, LogDriver
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import BATCH, KeyDriver, batches_of
 from straybit.stores.listeners import Listener
+from straybit.stores.redis.survey import RedisSurveyor
 from straybit.stores.settings import Count, StoreSettings
 
 MAX_LAG_S = 2
@@ -65,9 +66,13 @@ class _SocketConnection(redis.Connection):
 
 
 class RedisDriver(KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSaver):
-    """Only a cluster redirects. Elsewhere, a replica answers reads, and refuses writes."""
+    """Only a cluster redirects. Elsewhere, a replica answers reads, and is sent no writes.
+
+    With `replica-read-only no`, it would take them, which would look like a failover.
+    """
 
     settings_type = RedisSettings
+    only_leaders_write = True
     max_batch = BATCH
     _is_cluster = False
     _own_tag: int | None = None
@@ -108,6 +113,9 @@ class RedisDriver(KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSav
 
     def _write(self, *words: object) -> None:
         """Raises UnmetError if the reply is nil."""
+        self._connected()
+        if not self._is_cluster:
+            self._refuse_on_follower()
         wanted = self.settings.wait_for_replicas
         with self._request() as connection:
             if _ask(connection, *words) is None:
@@ -279,6 +287,10 @@ class RedisDriver(KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSav
         """See LeaderQuery."""
         if "role:master" not in self._text("INFO", "replication"):
             raise FollowerError
+
+    def surveyor(self) -> RedisSurveyor:
+        """See Driver."""
+        return RedisSurveyor(self.ask)
 
     def require_health(self) -> None:
         """See Driver."""

@@ -21,7 +21,7 @@ def seed(keys: UniqueKeys, timeout_s: float) -> None:
     """Store some data, and note which nodes show it. Raises NotReadyError."""
     if problem := keys.write_until(lambda: len(keys.acknowledged) >= SEED_WRITES, timeout_s):
         raise NotReadyError(problem)
-    holdings = keys.read_until(lambda holdings: not why_unseen(keys.so_far(), holdings), timeout_s)
+    holdings = keys.read_until(lambda holdings: not _why_unready(keys, holdings), timeout_s)
     complete = {node for node, reading in holdings.items() if reading.is_complete}
     failed = {node for node, reading in holdings.items() if reading.error}
     keys.layout.replicas = tuple(sorted(keys.path.replicas | (complete - keys.path.shards)))
@@ -31,8 +31,17 @@ def seed(keys: UniqueKeys, timeout_s: float) -> None:
     log = keys.so_far()
     if loss := describe_early_loss(log, holdings):
         raise NotReadyError(loss, is_loss=True)
-    if problem := why_unseen(log, holdings):
+    if problem := _why_unready(keys, holdings):
         raise NotReadyError(problem)
+    if keys.path.is_surveyed and not keys.path.shards:  # a late replica must stay one
+        keys.path.replicas = set(keys.layout.replicas)
+
+
+def _why_unready(keys: UniqueKeys, holdings: Mapping[str, Reading]) -> str:
+    for node, reading in holdings.items():
+        if reading.error and node in keys.path.required:
+            return f"{node} should have a copy, but cannot be read: {reading.error}"
+    return why_unseen(keys.so_far(), holdings)
 
 
 def adopt_oldest_writes(keys: UniqueKeys) -> None:

@@ -9,6 +9,7 @@ from functools import partial
 
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import describe_early_loss, describe_loss, why_unseen
 from straybit.chaos.workload.pacer import WorkloadClock
@@ -100,9 +101,24 @@ class Survey:
         count = len(self._keys.acknowledged)
         path.replicas = {node for node, reading in holdings.items() if reading.is_complete}
         path.shards = {node for node, read in holdings.items() if 0 < len(read.missing) < count}
+        if (told := self._store.survey(())) and told.is_unsharded:
+            self._require_copies(told)
         if path.shards:
             path.holders = self._confirm_holders(_find_holders(self._keys.so_far(), holdings))
         path.oldest_writes = list(self._keys.so_far().promised.values())
+
+    def _require_copies(self, told: StoreSurvey) -> None:
+        """The nodes say that each keeps all data, so one that shows less is no shard."""
+        path = self._path
+        for node, reading in self._holdings.items():
+            if len(reading.missing) == len(self._keys.acknowledged):
+                problem = f"{node} should have a copy, but shows none of straybit's writes"
+                raise TargetError(
+                    self._store.explain(path, problem, advice=_why_no_copy(told, node))
+                )
+        path.replicas |= path.shards
+        path.shards = set()
+        path.required = set(path.readers)
 
     def _confirm_holders(self, likely: Mapping[str, set[str]]) -> dict[str, tuple[str, ...]]:
         """Write until chance cannot explain that a shard has all writes through some node."""
@@ -128,6 +144,20 @@ class Survey:
             if len(own_shards) == 1:
                 holders[follower] = own_shards.pop()
         return holders
+
+
+def _why_no_copy(survey: StoreSurvey, node: str) -> str:
+    upstream = survey.nodes[node].follows
+    for name in filter(survey.nodes.__contains__, (node, upstream)):
+        if filters := survey.nodes[name].filters:
+            return (
+                f"{name} filters the replication with {', '.join(filters)}. "
+                "Set `database` to one that is replicated."
+            )
+    return (
+        f"It follows {upstream or 'no node'}. "
+        "If it is not meant to get new writes at once, remove it from `nodes`."
+    )
 
 
 def _are_complete(holdings: Mapping[str, Reading]) -> bool:

@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager
 from dataclasses import KW_ONLY, dataclass, field, replace
 
 from straybit.chaos.history.operations import Operation
+from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.stores.broker import Topics
 from straybit.chaos.workload.stores.connection import Connection, Kind
 from straybit.chaos.workload.stores.load import Load
@@ -36,6 +37,8 @@ class KeyPath:
     """The nodes that are known to show only some writes."""
     holders: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """For a writer, the nodes that are known to show every write through it."""
+    required: set[str] = field(default_factory=set)
+    """The replicas that must answer before each trial, because the store has no shards."""
     oldest_writes: list[Operation] = field(default_factory=list)
     """Some writes from before the current trial, which may have reached other files by now."""
     early_loss: str = ""
@@ -93,6 +96,8 @@ class Store:
     """Every write takes its part of this before it is sent."""
     advice: Mapping[Kind, str] = field(default_factory=dict)
     """What the user must check if a path does not work, by its kind of read."""
+    survey: Callable[[Collection[str]], StoreSurvey | None] = lambda _: None
+    """Asks its drivers about themselves, apart from the given nodes."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
     """Returns a number that no earlier key of this store has."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import partial
 from typing import Any
@@ -14,6 +14,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.files import read_file
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.chaos.workload.stores.limits import Limit
@@ -28,10 +29,12 @@ from straybit.stores.driver import Driver, FollowerError
 from straybit.stores.node import StoreNode, StoreRun
 from straybit.stores.references import LoginSource, UnresolvedError, resolve
 from straybit.stores.settings import SECRETS, StoreSettings
+from straybit.stores.survey import survey_store
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.disks.volumes import mounts_of, point_around
+from straybit.targets.compose.evidence import driven_survey
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 from straybit.targets.compose.evidence.login_errors import explain_login
@@ -58,6 +61,8 @@ class DrivenStore:
         self._run: StoreRun[Any] = StoreRun()
         self._pool = ConnectionPool(self._connect)
         self._stores: list[Store] = []
+        self._only_leaders_write = False
+        self._announced: set[str] = set()
         self._inspector = StoreInspector(
             name, self._errors_of, memory_limits=self._memory_limits, say=announce
         )
@@ -209,12 +214,27 @@ class DrivenStore:
                     points[container] = point_around(folder, mounts) or folder
         return points
 
+    def survey(self, away: Collection[str] = ()) -> StoreSurvey:
+        """Ask the nodes that are not `away` about their settings, roles and data."""
+        survey = survey_store(self.name, self._run.nodes, self._probing, away=away)
+        survey = driven_survey.complete(survey, self._facts, self._services)
+        return msgspec.structs.replace(survey, only_leaders_write=self._only_leaders_write)
+
+    def _survey_for_trial(self, away: Collection[str]) -> StoreSurvey:
+        survey = self.survey(away)
+        for gap in () if away else driven_survey.describe_gaps(survey):
+            if gap not in self._announced:
+                self._announced.add(gap)
+                announce(gap)
+        return survey
+
     def new_store(self) -> Store:
         """Return it as the workloads use it. Its nodes must work."""
         settings = self.settings
         kinds = self._driver.kinds
         if self._driver.always_has_leader or self.has_leader():
             kinds |= {Kind.LEADER}
+            self._only_leaders_write = self._driver.only_leaders_write
         advice = f"Check the `nodes` of stores.{self.name}, and that its user may write."
         store = Store(
             self.name,
@@ -228,6 +248,7 @@ class DrivenStore:
             room=self._room,
             topics=self._run.topics,
             reads_own_logs=True,
+            survey=self._survey_for_trial,
         )
         store.log = self._log_of(store)
         self._stores.append(store)

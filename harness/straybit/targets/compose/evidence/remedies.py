@@ -1,8 +1,7 @@
-"""Say whether a known store documents some harm, and what prevents it. This module does no I/O."""
+"""Find the known store behind each harm, and explain that harm. This module does no I/O."""
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,15 +10,15 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.culprits import nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.leaders import find_handovers
 from straybit.chaos.checkers.stores import stores_by_service
 from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import Diagnosis, TrialHistory
-from straybit.stores.facts import KnownStore, Weakness
-from straybit.stores.roles import has_process, store_in
-from straybit.stores.settings import StoreSettings
+from straybit.stores.facts import KnownStore
+from straybit.stores.roles import store_in
+from straybit.targets.compose.evidence.causes import StoreCase
 from straybit.targets.compose.network.traffic import without_port
 
-_UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
 _AS_STORES_SEE_IT = {"DownAndUp": "Restart"}
 
 
@@ -48,7 +47,6 @@ def explain_history(
     *,
     processes: Mapping[str, Sequence[str]],
     groups: Mapping[str, Sequence[str]],
-    driven: Sequence[StoreSettings],
 ) -> Iterator[str]:
     """Explain the harm in each known store that has shown some. `processes` are by container."""
     findings = TrialFindings(history)
@@ -67,14 +65,18 @@ def explain_history(
         faults = {_AS_STORES_SEE_IT.get(period.kind, period.kind) for period in hit}
         if any(copy.refusal and not copy.receipt for copy in history.full_copies):
             faults = {OUTRUN}
-        yield from explain_risks(
-            store,
-            own_risks,
+        survey = next(
+            (one for one in history.surveys if store in software.stores_of(one.nodes)), None
+        )
+        case = StoreCase(
+            store=store,
             faults=faults,
             command_lines=software.command_lines(store),
-            driven=[one for one in driven if store in software.stores_of(one.nodes)],
-            name=name,
+            survey=survey,
+            handovers=None if survey is None else find_handovers(history, survey),
+            where=_in_store(name),
         )
+        yield from case.explain(own_risks)
 
 
 def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Diagnosis]:
@@ -111,48 +113,3 @@ def _find_suspect(
     suspects = known or software.stores_of([*hit, *findings.crashed])
     store = next(iter(suspects), None)
     return store if all(other is store for other in suspects) else None
-
-
-def explain_risks(
-    store: KnownStore,
-    risks: Sequence[Risk],
-    *,
-    faults: set[str],
-    command_lines: Sequence[str],
-    driven: Sequence[StoreSettings] = (),
-    name: str = "",
-) -> Iterator[str]:
-    """Yield the first weakness that fits each risk, and then name the risks that have none.
-
-    `name` tells the store from the others of a description.
-    """
-    where = _in_store(name)
-    left = list(risks)
-    for weakness in store.weaknesses:
-        applies = faults.intersection(weakness.faults) and has_process(
-            weakness.process, command_lines
-        )
-        if applies and _has_settings(weakness, driven) and weakness.risk in left:
-            left = [risk for risk in left if risk not in (weakness.risk, *weakness.also)]
-            yield from _describe(weakness, where)
-    if left:
-        yield f"Cause of {' and '.join(map(json.dumps, left))}{where}: unknown. {_UNDOCUMENTED}"
-        yield f"It may be a bug in {store.name} or in your set-up. Keep the logs for a report."
-
-
-def _has_settings(weakness: Weakness, driven: Sequence[StoreSettings]) -> bool:
-    """Without a driver, they are not known, and the usual cause is the best guess."""
-    wanted = weakness.settings.items()
-    return all(getattr(settings, name) == value for settings in driven for name, value in wanted)
-
-
-def _describe(weakness: Weakness, where: str) -> Iterator[str]:
-    yield f"Likely cause{where}: {weakness.cause}"
-    if weakness.manual:
-        yield f"Documented behaviour: yes, see {weakness.manual}"
-    else:
-        yield _UNDOCUMENTED
-    if weakness.remedy:
-        yield f"To prevent it: {weakness.remedy}"
-    else:
-        yield "No setting is known to prevent it."

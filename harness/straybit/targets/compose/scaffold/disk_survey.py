@@ -11,7 +11,7 @@ from straybit.stores.roles import match_roles
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
-from straybit.targets.compose.disks.data_folders import ROOT
+from straybit.targets.compose.disks.data_folders import ROOT, DataFolder
 from straybit.targets.compose.disks.scope import replica_sets
 from straybit.targets.compose.disks.volumes import ForeignMount
 from straybit.targets.compose.scaffold import s3_tryout
@@ -44,7 +44,8 @@ class DiskSurvey:
         """Add what the disks will allow, once the tests run on copies of the stores' folders."""
         own_stores = [service for stores in replica_sets(seen.hints) for service in stores]
         stores = [service for cluster in seen.clusters for service in cluster.services]
-        add_volumes = self._choose_volumes()
+        unmounted = self._disks.finder.unmounted_data(sorted(self._services.names))
+        add_volumes = _choose_volumes(unmounted)
         scope, folders = self._disks.finder.with_copies(
             [*stores, *own_stores, *seen.s3], add_volumes
         )
@@ -55,25 +56,12 @@ class DiskSurvey:
             seen,
             with_volumes=sorted(set(map(service_of, scope.nodes()))),
             copy_mounts=copy_mounts,
+            unmounted=[(name, one.path) for name, own in unmounted.items() for one in own],
             add_volumes=add_volumes,
             without_mounts=[name for name in seen.images if not scope.with_mounted_data(name)],
             holders=self._find_holders(seen.s3, scope.nodes(), moved={*copy_mounts, *add_volumes}),
             why_no_rot={service: reason for service, reason in reasons.items() if reason},
         )
-
-    def _choose_volumes(self) -> dict[str, tuple[str, ...]]:
-        add_volumes = defaultdict(set)
-        for name, folders in sorted(
-            self._disks.finder.unmounted_data(self._services.names).items()
-        ):
-            for folder in folders:
-                self._say(
-                    f"{name} keeps its data in {folder.path}, which is in no volume. "
-                    "A new container loses it, as after `docker compose down`."
-                )
-                if folder.point != ROOT:
-                    add_volumes[service_of(name)].add(folder.point)
-        return {service: tuple(sorted(points)) for service, points in add_volumes.items()}
 
     def _choose_copies(
         self, folders: Sequence[ForeignMount], clusters: Sequence[SeenCluster]
@@ -131,3 +119,10 @@ class DiskSurvey:
     def _is_object_server(self, name: str) -> bool:
         match = next(match_roles(self._services.processes.get(name, ())), None)
         return bool(match and match.store.s3_keys is not None and match.role.files)
+
+
+def _choose_volumes(unmounted: Mapping[str, Sequence[DataFolder]]) -> dict[str, tuple[str, ...]]:
+    points: dict[str, set[str]] = defaultdict(set)
+    for name, folders in unmounted.items():
+        points[service_of(name)].update(one.point for one in folders if one.point != ROOT)
+    return {service: tuple(sorted(own)) for service, own in points.items() if own}

@@ -19,12 +19,13 @@ from straybit.stores.logins import existing_places, find_logins, search_configs
 from straybit.stores.references import LoginSource, resolve
 from straybit.stores.roles import RoleMatch, has_process
 from straybit.stores.settings import StoreSettings
+from straybit.targets.compose.containers.configs import find_configs
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.evidence.driven_store import DrivenStore
+from straybit.targets.compose.evidence.driven_survey import describe_gaps
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.scaffold.configs import find_configs
 from straybit.targets.compose.scaffold.listeners import ports_to_try
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
 from straybit.targets.compose.scaffold.seen import TriedStore
@@ -86,8 +87,12 @@ class DriverTryout:
             find_unhealthy, LIVE, self._start_timeout_s(names), every_s=RETRY_INTERVAL_S
         )
         has_leader = len(driven.containers) > 1 and driven.has_leader()
+        survey = driven.survey()
+        for gap in describe_gaps(survey):
+            self._say(gap)
         return replace(
             tried,
+            survey=survey,
             error="".join(problems[:1]),
             has_leader=has_leader,
             candidates=driven.count_candidates(),

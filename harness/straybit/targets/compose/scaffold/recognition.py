@@ -16,11 +16,11 @@ from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
 from straybit.stores.logins import search_configs
 from straybit.stores.roles import RoleMatch, match_roles
+from straybit.targets.compose.containers.configs import find_configs
 from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.mistakes import first_programs
-from straybit.targets.compose.scaffold.configs import find_configs
 from straybit.targets.compose.system.first_try import missing_programs
 
 START_TIMEOUT_S = 30.0

@@ -19,12 +19,12 @@ from straybit.chaos.workload.s3_clients import CHECKSUMS
 from straybit.chaos.workload.values import PADDING_BYTES, body_of, make_key, value_of
 from straybit.stores.logins import with_configs
 from straybit.stores.roles import RoleMatch
+from straybit.targets.compose.containers.configs import find_configs
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.hints import S3Hint
 from straybit.targets.compose.description.links import published_ports
 from straybit.targets.compose.evidence.s3_endpoints import endpoint_of
-from straybit.targets.compose.scaffold.configs import find_configs
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
 from straybit.targets.compose.scaffold.seen import TriedEndpoint
 from straybit.targets.compose.session import Say

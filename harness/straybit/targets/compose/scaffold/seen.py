@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.survey import StoreSurvey
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.stores.facts import FailoverMode, KnownStore, StoreRole
 from straybit.stores.roles import RoleMatch, has_process
@@ -50,6 +51,7 @@ class TriedStore:
     """What its running nodes have against a test of a full copy."""
     is_forming: bool = False
     """Whether a server has answered that its cluster is not ready."""
+    survey: StoreSurvey | None = None
 
 
 @dataclass(frozen=True)
@@ -91,6 +93,8 @@ class SeenApplication:
     """The services that could not be restored, even with the user's permission, and why."""
     copy_mounts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The mount points at which the stores keep data in the user's folders."""
+    unmounted: Sequence[tuple[str, str]] = ()
+    """Each container with data outside all mounts, and that folder."""
     add_volumes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Where the stores need a volume for the tests of disks."""
     without_mounts: Collection[str] = ()

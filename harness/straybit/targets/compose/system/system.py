@@ -237,7 +237,6 @@ class ComposeSystem(InstrumentedSystem):
             risks,
             processes=services.processes,
             groups=services.hints.groups,
-            driven=[store.settings for store in self.backend.driven],
         )
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:

@@ -1,0 +1,125 @@
+"""Name the causes of some harm in one known store, as far as its survey shows them. No I/O."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.leaders import Handover
+from straybit.chaos.durations import format_duration
+from straybit.chaos.history.survey import StoreSurvey
+from straybit.stores.facts import KnownStore, Weakness
+from straybit.stores.roles import has_process
+from straybit.stores.weaknesses import Assessment, Presence, assess
+
+_UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
+_OF_TWO_LEADERS = (Risk.LOST_WRITES, Risk.NO_RECOVERY)
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoreCase:
+    """What is known about a store that some `faults` have hit.
+
+    `where` tells it from the others of a description. `handovers` is None if they are not known.
+    """
+
+    store: KnownStore
+    faults: Collection[str]
+    command_lines: Sequence[str] = ()
+    survey: StoreSurvey | None = None
+    handovers: Sequence[Handover] | None = None
+    where: str = ""
+
+    def explain(self, risks: Sequence[Risk]) -> Iterator[str]:
+        """Yield the causes that are shown, and only for the other risks those that are possible."""
+        assessments = [assess(one, self.survey) for one in self.store.weaknesses if self._fits(one)]
+        left = list(risks)
+        rivals = [one for one in self.handovers or () if one.overlap_s is not None]
+        if rivals and set(_OF_TWO_LEADERS).intersection(left):
+            yield from self._explain_rivals(rivals[0], assessments)
+            left = [risk for risk in left if risk not in _OF_TWO_LEADERS]
+        for presence in (Presence.SHOWN, Presence.POSSIBLE):
+            for one in _select(assessments, presence, left):
+                yield from self._describe(one)
+                left = [
+                    risk for risk in left if risk not in (one.weakness.risk, *one.weakness.also)
+                ]
+        if left:
+            yield from self._explain_unknown(left, assessments)
+
+    def _fits(self, weakness: Weakness) -> bool:
+        if weakness.needs_failover and self.handovers is not None and not self.handovers:
+            return False
+        is_hit = not set(weakness.faults).isdisjoint(self.faults)
+        return is_hit and has_process(weakness.process, self.command_lines)
+
+    def _explain_rivals(self, rivals: Handover, assessments: Sequence[Assessment]) -> Iterator[str]:
+        yield (
+            f"Likely cause{self.where}: {rivals.old} and {rivals.new} both acknowledged writes as "
+            f"the leader, for {format_duration(rivals.overlap_s or 0)}."
+        )
+        of_failover = (one for one in assessments if one.weakness.needs_failover)
+        if shown := _select(of_failover, Presence.SHOWN, _OF_TWO_LEADERS):
+            yield f"{shown[0].evidence}: {shown[0].weakness.cause}"
+            yield from _advise(shown[0].weakness)
+        else:
+            yield "To prevent it: keep the old leader from taking writes once another one leads."
+
+    def _describe(self, assessment: Assessment) -> Iterator[str]:
+        weakness, evidence = assessment.weakness, assessment.evidence
+        if assessment.presence is Presence.SHOWN:
+            yield f"Likely cause{self.where}: {evidence}: {weakness.cause}"
+        else:
+            yield f"Possible cause{self.where}: {weakness.cause}"
+            if evidence:
+                yield f"{evidence}, so check that first."
+        yield from _advise(weakness)
+
+    def _explain_unknown(
+        self, risks: list[Risk], assessments: Sequence[Assessment]
+    ) -> Iterator[str]:
+        names = " and ".join(map(json.dumps, risks))
+        yield f"Cause of {names}{self.where}: unknown. {_UNDOCUMENTED}"
+        ruled_out = _select(assessments, Presence.RULED_OUT, risks)
+        if safe := dict.fromkeys(one.evidence for one in ruled_out):
+            yield f"These settings rule out the usual causes: {'; '.join(safe)}."
+        has_checked_failover = any(one.weakness.needs_failover for one in ruled_out)
+        if self.handovers and Risk.LOST_WRITES in risks and not has_checked_failover:
+            handover = self.handovers[0]
+            yield (
+                f"The lead moved from {handover.old} to {handover.new}. "
+                "If the replication is asynchronous, that loses the last writes."
+            )
+            return
+        nodes = self.survey.nodes.values() if self.survey else ()
+        versions = " and ".join(sorted({node.version for node in nodes} - {""}))
+        software = f"{self.store.name} {versions}".strip()
+        yield (
+            f"It may be a bug in {software} or in your set-up. "
+            "For a report, keep the logs and the command that repeats this test."
+        )
+
+
+def _select(
+    assessments: Iterable[Assessment], presence: Presence, risks: Collection[Risk]
+) -> list[Assessment]:
+    """A risk that an earlier weakness brings along needs no cause of its own."""
+    selected: list[Assessment] = []
+    for one in assessments:
+        is_explained = any(one.weakness.risk in earlier.weakness.also for earlier in selected)
+        if one.presence is presence and one.weakness.risk in risks and not is_explained:
+            selected.append(one)
+    return selected
+
+
+def _advise(weakness: Weakness) -> Iterator[str]:
+    if weakness.manual:
+        yield f"Documented behaviour: yes, see {weakness.manual}"
+    else:
+        yield _UNDOCUMENTED
+    if weakness.remedy:
+        yield f"To prevent it: {weakness.remedy}"
+    else:
+        yield "No setting is known to prevent it."
