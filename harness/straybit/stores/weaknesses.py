@@ -80,7 +80,11 @@ def _quote(survey: StoreSurvey, names_by_node: Mapping[str, Iterable[str]]) -> s
                 nodes_by_phrase[quote_setting(name, survey.described[name])] = []
             else:
                 nodes_by_phrase[quote_setting(name, survey.nodes[node].settings[name])].append(node)
-    return ", and ".join(
-        f"{phrase} on {', '.join(nodes)}" if nodes else f"{phrase} in the description"
-        for phrase, nodes in nodes_by_phrase.items()
-    )
+    return ", and ".join(_with_place(phrase, nodes) for phrase, nodes in nodes_by_phrase.items())
+
+
+def _with_place(phrase: str, nodes: list[str]) -> str:
+    if not nodes:
+        return f"{phrase} in the description"
+    preposition = "for" if phrase.lower().endswith(" on") else "on"
+    return f"{phrase} {preposition} {', '.join(nodes)}"

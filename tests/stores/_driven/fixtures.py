@@ -1,12 +1,13 @@
 """A driver on one server without a container, with the room that a run would give it."""
 
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, nullcontext
 
 import pytest
 
 from straybit.chaos.workload.stores.room import Room
 from straybit.stores.catalog import driver_for
 from straybit.stores.node import StoreNode
+from straybit.stores.survey import survey_store
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 
 
@@ -34,6 +35,10 @@ class Driven:
         except OSError as error:
             return {"a": error}
         return {}
+
+    def survey(self):
+        """Return what the server says about itself."""
+        return survey_store("db", [self.node], lambda _: nullcontext(self.probe))
 
     def connect(self):
         """Return a driver as the workloads get it."""

@@ -2,11 +2,13 @@
 
 from contextlib import closing, suppress
 
-from .._contract.drivers import RefusedError, RelayedValues, driver_for
+from .._contract.drivers import Driver, RefusedError, RelayedValues, driver_for
 from .._contract.planted import Defect, PlantedDefects
 from .server import Redis
 
 RedisDriver = driver_for("redis")
+LISTING = "a_survey_lists_the_users_data_and_changes_nothing"
+DECIDING = "a_survey_has_the_roles_and_decides_each_weakness"
 
 
 class CutsValuesShort(RedisDriver):
@@ -114,6 +116,17 @@ class RemovesTheUsersKey(RedisDriver):
         self.ask("DEL", self.run.name[:-1])
 
 
+class LeavesAMark(RedisDriver):
+    def surveyor(self):
+        with suppress(RefusedError):
+            self.ask("INCR", "surveys")
+        return super().surveyor()
+
+
+class SurveysNothing(RedisDriver):
+    surveyor = Driver.surveyor
+
+
 class TestDefects(PlantedDefects):
     server_type = Redis
     defects = (
@@ -130,6 +143,8 @@ class TestDefects(PlantedDefects):
         Defect(AsksThePrimaryFirst, "a_read_shows_the_own_copy", "must not connect to the peer"),
         Defect(DeniesItsCopy, "read_denies_no_copy", "must not deny its copy"),
         Defect(AlwaysLeads, "only_the_leader_says_that_it_leads", "must say that it follows"),
+        Defect(LeavesAMark, LISTING, "must change nothing"),
+        Defect(SurveysNothing, DECIDING, "could not read `appendonly`"),
         Defect(IsAlwaysHealthy, "health_needs_the_node_and_its_peer", "is down is unhealthy"),
         Defect(OverlooksItsPeer, "health_needs_the_node_and_its_peer", "without its peer"),
         Defect(RemovesOtherRuns, "only_the_data_of_the_run_is_removed", "leave the data of others"),

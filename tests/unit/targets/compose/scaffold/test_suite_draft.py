@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from straybit.chaos.history.survey import Dataset, NodeSurvey, StoreSurvey
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.stores.roles import match_roles
 from straybit.targets.compose.description.hints import Hints, S3Hint
@@ -13,6 +14,7 @@ from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.network.traffic import link_nodes
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.draft import SuiteDraft
+from straybit.targets.compose.scaffold.risks import list_risks
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
     TriedCommand,
@@ -55,6 +57,7 @@ class Drafts:
         description = DescriptionDraft(seen, taken=hints)
         suite = SuiteDraft(seen, description)
         self.tests = suite.source()
+        self.risks = list_risks(seen)
         self.budget_s = suite.recovery_budget_s
         self.omissions = " ".join(suite.omissions)
         self.description = description.text("../compose.yaml")
@@ -415,3 +418,27 @@ def test_clean_restarts_are_drafted_unless_a_stop_would_destroy_something():
     drafts = with_keys(unkillable={"b": "it has a tmpfs"})
     assert "Restart" not in drafts.tests
     assert "No test of a rolling restart for etcd: it has a tmpfs." in drafts.omissions
+
+
+def test_the_risks_come_worst_first():
+    """A safe twin has none."""
+
+    def risks(fsync, datasets, **facts):
+        node = NodeSurvey(settings={"fsync": fsync, "synchronous_commit": "on"})
+        survey = StoreSurvey(name="db", nodes=dict.fromkeys("ab", node), datasets=datasets)
+        stores = [replace(tried("postgres", "ab"), survey=survey)]
+        return Drafts(PAIR, programs=dict.fromkeys("ab", "postgres"), stores=stores, **facts).risks
+
+    weak = (
+        Dataset("table", "alone", copies=1),
+        Dataset("table", "orders", settings={"synchronous_commit": "off"}),
+        *(Dataset("table", name, "is unlogged") for name in "wxyz"),
+    )
+    assert risks("on", (Dataset("table", "orders", copies=2),)) == []
+    assert [line.partition(": ")[2] for line in risks("off", weak, unmounted=[("b", "/srv")])] == [
+        "b keeps its data in /srv, which is in no volume.",
+        "in db, the table w is unlogged (also x, y, and more).",
+        "in db, `synchronous_commit` is off for the table orders.",
+        "`fsync` is off on a, b.",
+        "in db, the table alone has only one copy.",
+    ]
