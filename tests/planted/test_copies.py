@@ -5,6 +5,7 @@ import pytest
 from straybit import InvalidTrial, Kill, TrialFailed
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.survey import NodeSurvey, StoreSurvey
+from straybit.chaos.trial.late_harm import LateHarmWatch
 
 from . import test_two_stores
 from .memory import IDS, NODES, as_workload, replicas
@@ -51,6 +52,7 @@ def test_a_replica_that_cannot_be_read_cannot_pass(cluster, nodes):
 
 def test_a_replica_that_stops_between_two_trials_fails(cluster, nodes):
     """That holds without a driver, too, and for one that only began to follow after the start."""
+    cluster._trials.late_harm = LateHarmWatch()  # as under pytest
     nodes[0].followers = nodes[:2]
     with as_workload(cluster, nodes, kinds=IDS):
         nodes[0].followers = nodes

@@ -15,7 +15,6 @@ from functools import partial
 from typing import Self
 
 from straybit.chaos.workload.stores.broker import LogReader
-from straybit.stores.kafka.survey import KafkaSurveyor
 
 # On Python 3.11 and 3.12, the library loads each of its schemas with a deprecated function.
 with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
@@ -39,6 +38,7 @@ from straybit.stores.kafka.directory import (
 )
 from straybit.stores.kafka.records import PARTITION, build_batch, parse_page
 from straybit.stores.kafka.settings import KafkaSettings
+from straybit.stores.kafka.survey import KafkaSurveyor
 from straybit.stores.listeners import Listener
 
 # NOT_LEADER_OR_FOLLOWER is no refusal: a leader also says that if it steps down after the append.
