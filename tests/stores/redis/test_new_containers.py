@@ -1,9 +1,11 @@
 """The drafted test of `down` and `up` agrees with compose itself, and its remedy works."""
 
+import re
+
 import pytest
 from drafted_suite import expect_verdicts
 from drafting import DOWN, POWER, ROT
-from new_containers import LOST, apply_remedy
+from ruamel.yaml import YAML
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -12,6 +14,20 @@ QUICK = "--straybit-budgets=recovered=8s"
 ASK = "docker compose exec cache redis-cli"
 UP = "docker compose up --wait"
 HEALTHCHECK = {"healthcheck": {"test": "redis-cli -e get price", "interval": "1s"}}
+LOST = "failed SILENT .* acknowledged writes are missing"
+
+
+def apply_remedy(project, output):
+    """Add the lines that a failure has printed to the project's compose file."""
+    yaml = YAML(typ="safe")
+    lines = re.search(r"add these lines to the compose file:\n((?: {4}.*\n)+)", output)[1]
+    model, additions = yaml.load(project.compose_file), yaml.load(lines)
+    for name, settings in additions["services"].items():
+        service = model["services"][name]
+        volumes = [*service.get("volumes", ()), *settings.get("volumes", ())]
+        model["services"][name] = service | settings | {"volumes": volumes}
+    model["volumes"] = model.get("volumes", {}) | additions.get("volumes", {})
+    yaml.dump(model, project.compose_file)
 
 
 @pytest.mark.parametrize(
