@@ -1,14 +1,15 @@
 # Three NATS servers that sync each message before they acknowledge it.
 x-node: &node
   image: straybit-store:nats
-  entrypoint: nats-server -c /nats.conf
   configs: [{source: nats, target: /nats.conf}]
   dns: 127.0.0.1
 
 services:
-  nats-1: {<<: *node, command: --name nats-1}
-  nats-2: {<<: *node, command: --name nats-2}
-  nats-3: {<<: *node, command: --name nats-3}
+  nats-1: {<<: *node, command: -c /nats.conf --name nats-1, volumes: ["nats-1:/data"]}
+  nats-2: {<<: *node, command: -c /nats.conf --name nats-2, volumes: ["nats-2:/data"]}
+  nats-3: {<<: *node, command: -c /nats.conf --name nats-3, volumes: ["nats-3:/data"]}
+
+volumes: {nats-1: {}, nats-2: {}, nats-3: {}}
 
 networks:
   default: {internal: true}

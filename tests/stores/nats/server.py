@@ -4,8 +4,9 @@ import asyncio
 from contextlib import contextmanager
 
 import nats
-from servers import free_port, program
+from servers import free_port
 
+from .._contract.programs import from_go
 from .._contract.samples import LARGE_BYTES
 from .._contract.server import HOST, NAMES, MessageServer, Stored
 from .._contract.web import request
@@ -24,6 +25,7 @@ class Nats(MessageServer):
     kind = "nats"
 
     def start(self):
+        program = from_go("github.com/nats-io/nats-server/v2@v2.15.3") / "nats-server"
         routes = {name: free_port() for name in NAMES}
         self._monitors = {name: free_port() for name in NAMES}
         for name, peer in zip(NAMES, reversed(NAMES), strict=True):
@@ -31,7 +33,7 @@ class Nats(MessageServer):
             ports = {"monitor": self._monitors[name], "route": routes[name], "peer": routes[peer]}
             config = CONFIG.format(name=name, host=HOST, port=port, **ports)
             (self.folder / name / "nats.conf").write_text(config)
-            self.add_node(name, port, [program("nats-server", "nats-server"), "-c", "nats.conf"])
+            self.add_node(name, port, [program, "-c", "nats.conf"])
 
     def ask(self, question):
         """Return what an async function makes of a client of JetStream."""
@@ -47,7 +49,6 @@ class Nats(MessageServer):
         return request(self._monitors[node.name], "GET", path)
 
     def require_ready(self):
-        """After a restart, /healthz of version 2.9 can call an idle replica outdated for good."""
         for node in self.nodes:
             assert self._monitor(node, "/jsz")["meta_cluster"]["leader"]
         streams = self.ask(lambda jetstream: jetstream.streams_info())

@@ -23,6 +23,6 @@ def test_a_killed_leader_loses_no_message(project):
 
 def test_a_server_without_jetstream_is_refused_by_name(project):
     """It promises to keep no message."""
-    project.write({"bus": {"image": "straybit-store:nats", "command": "nats-server"}})
+    project.write({"bus": {"image": "straybit-store:nats"}})
     project.init()
     assert "JetStream" in project.description.read_text()

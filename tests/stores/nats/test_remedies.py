@@ -27,10 +27,11 @@ def test_a_single_server_that_always_syncs_survives_a_power_failure(project):
     )
     server = {
         "image": "straybit-store:nats",
-        "command": "nats-server -c /nats.conf",
+        "command": "-c /nats.conf",
+        "volumes": ["data:/data"],
         "configs": [{"source": "nats", "target": "/nats.conf"}],
     }
-    project.write({"bus": server}, configs={"nats": {"content": content}})
+    project.write({"bus": server}, configs={"nats": {"content": content}}, volumes={"data": {}})
     project.init()
 
     expect_verdicts(project, {POWER: "passed"})
