@@ -42,6 +42,7 @@ class Broker(socketserver.ThreadingTCPServer):
     topic_error = produce_error = config_error = committed = produced = 0
     log = FIRST + SECOND
     end = 3
+    max_versions = ()
 
     def fields(self):
         """Return the fields of each response, in the order of its schema."""
@@ -51,14 +52,15 @@ class Broker(socketserver.ThreadingTCPServer):
             (self.config_error or errors.InvalidRequestError.errno, None, 4, "1", []),
             (self.config_error, None, 4, "2", []),
         ]
+        versions = [(key, 0, dict(self.max_versions).get(key, 20)) for key in range(50)]
         handshake_error = 0 if self.mechanisms else errors.IllegalSaslStateError.errno
         return {
-            ApiVersionsResponse: (0, [(key, 0, 20) for key in range(50)]),
+            ApiVersionsResponse: (0, versions),
             SaslHandshakeResponse: (handshake_error, self.mechanisms),
             SaslAuthenticateResponse: (58, "Invalid username or password", b"", 0),
             MetadataResponse: (0, brokers, "id", 1, [(self.topic_error, TOPIC, 0, [partition])]),
             DescribeConfigsResponse: (0, configs),
-            ProduceResponse: ([(TOPIC, [(0, self.produce_error, 7, -1, 0, [], None)])], 0),
+            ProduceResponse: ([(TOPIC, [(0, self.produce_error, 7, -1, 0)])], 0),
             FetchResponse: (0, 0, 0, [(TOPIC, [(0, 0, self.end, self.end, 0, [], -1, self.log)])]),
             FindCoordinatorResponse: (0, 0, None, 2, "b", 9092),
             OffsetFetchResponse: (0, [(TOPIC, [(0, self.committed, 0, "", 0)])], 0),
@@ -132,6 +134,19 @@ def test_only_the_high_watermark_ends_a_log(broker, connect, log, is_last):
     broker.log = log
     page = connect().read_log(TOPIC, {0: 1})
     assert (page.messages[0], page.is_last) == ((b"one", (0, 1)), is_last)
+
+
+def test_the_versions_of_redpanda_are_enough(broker, connect):
+    """These are its newest ones, according to https://github.com/platformatic/kafka/issues/51."""
+    broker.max_versions = {
+        ProduceResponse.API_KEY: 7,
+        FetchResponse.API_KEY: 11,
+        ListOffsetsResponse.API_KEY: 4,
+        MetadataResponse.API_KEY: 7,
+    }
+    connect().send(TOPIC, [b"x"])
+    assert broker.produced == 1
+    assert len(connect().read_log(TOPIC, {}).messages) == 3
 
 
 def test_a_read_stops_at_a_wrong_crc(broker, connect):

@@ -1,6 +1,7 @@
 """The requests of Kafka's driver, in versions that all brokers since 2.4 have.
 
 Each function raises the library's exception for an error code. A group has the name of its topic.
+Redpanda may lack any later version of Produce and ListOffsets.
 """
 
 from __future__ import annotations
@@ -105,9 +106,9 @@ def produce(channel: Channel, topic: str, *, batch: bytes, acks: int, timeout_ms
     """Append a batch, and return its first offset."""
     partition = ProduceRequest.TopicProduceData.PartitionProduceData(index=PARTITION, records=batch)
     entry = ProduceRequest.TopicProduceData(name=topic, partition_data=[partition])
-    request = ProduceRequest(version=8, acks=acks, timeout_ms=timeout_ms, topic_data=[entry])
+    request = ProduceRequest(version=7, acks=acks, timeout_ms=timeout_ms, topic_data=[entry])
     (result,) = channel.ask(request).responses[0].partition_responses
-    _check(result.error_code, result.error_message)
+    _check(result.error_code)
     return int(result.base_offset)
 
 
@@ -141,7 +142,7 @@ def _list_offset(channel: Channel, topic: str, *, timestamp: int, replica_id: in
         partition_index=PARTITION, timestamp=timestamp
     )
     entry = ListOffsetsRequest.ListOffsetsTopic(name=topic, partitions=[partition])
-    request = ListOffsetsRequest(version=5, replica_id=replica_id, topics=[entry])
+    request = ListOffsetsRequest(version=4, replica_id=replica_id, topics=[entry])
     (result,) = channel.ask(request).topics[0].partitions
     _check(result.error_code)
     return int(result.offset)
