@@ -11,6 +11,7 @@ x-settings: &settings
   KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@peer-1:9093,2@peer-2:9093,3@peer-3:9093
   KAFKA_MIN_INSYNC_REPLICAS: 2
+  KAFKA_LOG_DIRS: /var/lib/kafka/data
 
 services:
   kafka-1:

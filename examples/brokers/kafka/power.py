@@ -14,6 +14,8 @@ from tempfile import TemporaryDirectory
 from acks import CLIENT, COMPOSE, docker, read, wait_until
 from kafka import KafkaAdminClient, KafkaProducer
 
+DATA = "/var/lib/kafka/data"
+OWNER = "1000"  # the user of the image
 TOPICS = {"flush-1": {"flush.messages": "1"}, "flush-default": {}}
 VALUES = {b"%d" % number for number in range(100)}
 
@@ -27,12 +29,13 @@ def run(*command: str | Path) -> None:
 def brokers_on(disk: Path) -> Iterator[None]:
     """Run the brokers with their data in a disk image."""
     folder, override = disk.with_suffix(".d"), disk.with_suffix(".json")
-    services = {f"kafka-{n}": {"volumes": [f"{folder}/{n}:/data"]} for n in (1, 2, 3)}
+    services = {f"kafka-{n}": {"volumes": [f"{folder}/{n}:{DATA}"]} for n in (1, 2, 3)}
     override.write_text(json.dumps({"services": services}))
     folder.mkdir()
     with ExitStack() as cleanup:
         run("mount", "-o", "loop", disk, folder)
         cleanup.callback(run, "umount", folder)
+        run("install", "-d", "-o", OWNER, *(f"{folder}/{n}" for n in (1, 2, 3)))
         cleanup.callback(docker, *COMPOSE, "down", "--timeout=0")
         docker(*COMPOSE, "-f", str(override), "up", "--detach")
         with closing(KafkaAdminClient(**CLIENT)) as admin:

@@ -4,4 +4,4 @@ from .._live.witness import messages_in
 
 
 def read(node):
-    return messages_in(node.files("/data/kafka", "*/straybit_*/*.log"))
+    return messages_in(node.files("/var/lib/kafka/data", "*/straybit_*/*.log"))
