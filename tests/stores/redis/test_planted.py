@@ -63,6 +63,9 @@ class RepeatsAWrite(RedisDriver):
 
 
 class KeepsItsConnection(RedisDriver):
+    def _refuse_on_follower(self):
+        """Otherwise the late reply would answer that question."""
+
     """Its socket is not readable between the requests, since the late reply comes later."""
 
     def _translate(self, error, began):

@@ -37,7 +37,7 @@ class ElasticsearchSurveyor(ReplicaSurveyor):
     def settings(self) -> Iterator[Setting]:
         """See Surveyor."""
         for index in self.get(
-            f"{self.own_index}/_settings?flat_settings&ignore_unavailable"
+            f"{self.own_index}/_settings?flat_settings&ignore_unavailable=true"
         ).values():
             yield DURABILITY, _durability_in(index["settings"])
             yield REPLICAS, index["settings"][REPLICAS]
