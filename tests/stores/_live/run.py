@@ -58,6 +58,7 @@ def run_live(project, folder, witness, expected):
     """
     report = REPORTS / folder
     output, verdicts, observations = _run_with_witness(project, report, witness, expected)
+    assert (report / "histories.ndjson").exists(), output
 
     problems = []
     for test in json.loads((report / "result.json").read_text())["tests"]:

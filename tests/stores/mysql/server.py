@@ -1,52 +1,36 @@
-"""A source of MariaDB with its replica. The user's database is `shop`."""
+"""A source of MySQL or MariaDB with its replica. The user's database is `shop`."""
 
+import getpass
 import subprocess
+from pathlib import Path
+from typing import ClassVar
 
 import pymysql
-from servers import free_port, new_mariadb_data, program
+from servers import free_port
 
-from .._contract.process import unprivileged
+from .._contract.programs import _cached, from_conda
 from .._contract.server import HOST, NAMES, KeyServer
 
-OPTIONS = [
-    f"--bind-address={HOST}",
-    "--socket=socket",
-    "--log-bin=log",
-    "--innodb-flush-log-at-trx-commit=2",
-]
+COMMON = ["--no-defaults", f"--user={getpass.getuser()}"]
+OPTIONS = [f"--bind-address={HOST}", "--socket=socket", "--log-bin=log"]
 _USERS_TABLES = """
 SELECT table_schema, table_name FROM information_schema.tables
 WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
 """
 
 
-class Mariadb(KeyServer):
-    kind = "mariadb"
+class _Pair(KeyServer):
     other_places = ({"database": "shop"},)
-    user = unprivileged("mysql")
 
-    def start(self):
-        data = new_mariadb_data(self.folder / "a/data", self.user)
-        subprocess.run(["cp", "-a", "a/data", "b"], cwd=self.folder, check=True)
+    def add_nodes(self, *command):
         for number, name in enumerate(NAMES, 1):
             port = free_port()
-            own = [
-                f"--datadir={self.folder / name}/data",
-                f"--port={port}",
-                f"--server-id={number}",
-            ]
-            server = [program("mariadbd", "mariadb-server"), "--no-defaults"]
-            self.add_node(name, port, [*server, *data, *own, *OPTIONS])
+            own = [self.datadir(name), f"--port={port}", f"--server-id={number}"]
+            self.add_node(name, port, [*command, *own, *OPTIONS])
+        self.await_success(lambda: self.ask(self.nodes[0], "CREATE DATABASE shop"))
 
-        source, replica = self.nodes
-        self.await_success(lambda: self.ask(source, "CREATE DATABASE shop"))
-        # With ids of transactions, a replica survives a kill. Heartbeats let the source notice it.
-        self.ask(
-            replica,
-            f"CHANGE MASTER TO master_host='{HOST}', master_port={source.port}, "
-            "master_user='root', master_use_gtid=slave_pos, master_heartbeat_period=0.2",
-        )
-        self.ask(replica, "START SLAVE")
+    def datadir(self, name):
+        return f"--datadir={self.folder / name}/data"
 
     def ask(self, node, sql, cursor_type=pymysql.cursors.Cursor):
         login = {"host": HOST, "port": node.port, "user": "root", "ssl_disabled": True}
@@ -56,8 +40,9 @@ class Mariadb(KeyServer):
                 return cursor.fetchall()
 
     def require_ready(self):
-        (status,) = self.ask(self.nodes[1], "SHOW SLAVE STATUS", pymysql.cursors.DictCursor)
-        assert status["Slave_IO_Running"] == status["Slave_SQL_Running"] == "Yes", status
+        (status,) = self.ask(self.nodes[1], "SHOW REPLICA STATUS", pymysql.cursors.DictCursor)
+        threads = [state for name, state in status.items() if name.endswith("_Running")]
+        assert threads == ["Yes", "Yes"], status
 
     def leader(self, name):
         return self.nodes[0]
@@ -79,3 +64,51 @@ class Mariadb(KeyServer):
         for database, table in self.ask(node, f"{_USERS_TABLES} AND table_name = '{run}'"):
             return dict(self.ask(node, f"SELECT name, value FROM {database}.{table}"))
         return {}
+
+
+class Mariadb(_Pair):
+    kind = "mariadb"
+
+    def start(self):
+        script = Path(__file__).with_name("fetch-mariadb")
+        root = _cached("mariadb-11.8", lambda folder: subprocess.run([script, folder], check=True))
+        base = f"--basedir={root}/usr"
+        install = [root / "usr/bin/mariadb-install-db", "--no-defaults", base, "--force"]
+        install += ["--skip-test-db", "--auth-root-authentication-method=normal"]
+        subprocess.run([*install, self.datadir("a")], check=True)
+        subprocess.run(["cp", "-a", "a/data", "b"], cwd=self.folder, check=True)
+        self.add_nodes(root / "usr/sbin/mariadbd", *COMMON, base)
+
+        source, replica = self.nodes
+        # Without a password, it cannot verify the source. Heartbeats let that notice a kill.
+        self.ask(
+            replica,
+            f"CHANGE MASTER TO master_host='{HOST}', master_port={source.port}, "
+            "master_user='root', master_ssl_verify_server_cert=0, master_heartbeat_period=0.2",
+        )
+        self.ask(replica, "START REPLICA")
+
+
+class Mysql(_Pair):
+    """Only the driver uses its account, so nobody else puts that login into the server's cache."""
+
+    kind = "mysql"
+    settings: ClassVar = {"user": "tester", "password": "tulip-7Hq2"}
+
+    def start(self):
+        server = [from_conda("mysql-server=9.6.0") / "bin/mysqld", *COMMON]
+        for name in NAMES:
+            subprocess.run([*server, self.datadir(name), "--initialize-insecure"], check=True)
+        self.add_nodes(*server, "--mysqlx=off")  # that has a fixed port
+
+        source, replica = self.nodes
+        self.ask(source, "CREATE USER {user} IDENTIFIED BY '{password}'".format(**self.settings))
+        self.ask(source, "GRANT ALL ON *.* TO tester")
+        self.ask(
+            replica,
+            f"CHANGE REPLICATION SOURCE TO source_host='{HOST}', source_port={source.port}, "
+            "source_user='root', source_auto_position=1, source_heartbeat_period=0.2",
+        )
+        self.ask(replica, "START REPLICA")
+        ((done,),) = self.ask(source, "SELECT @@gtid_executed")
+        assert self.ask(replica, f"SELECT wait_for_executed_gtid_set('{done}', 60)") == ((0,),)

@@ -11,7 +11,7 @@ import pymysql
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit, Unit
-from straybit.stores.driver import FollowerError, LoginError, before_sending
+from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
 
@@ -21,6 +21,16 @@ ROLE_LIFETIME_S = 0.1
 
 class _SyntaxError(RefusedError):
     """The server's version does not know the statement."""
+
+
+class _NoRsaError(UnsupportedServerError):
+    """The server asks for the password itself, which PyMySQL cannot encrypt in this environment."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "this login needs TLS or RSA. Set `tls: true` if the server has TLS, "
+            "or run `pip install cryptography`"
+        )
 
 
 _REFUSALS: dict[int, type[RefusedError]] = {
@@ -34,6 +44,8 @@ _REFUSALS: dict[int, type[RefusedError]] = {
 """By the error's number. A deadlock is left out, since Galera may report one for a commit."""
 _CLIENT_ERRORS = range(2000, 3000)
 """The numbers of the library's own errors, such as a lost connection."""
+_NO_TLS = (1043, 2026)
+"""The errors of a login with TLS if the server has none. They depend on the library's version."""
 _OWN_CONNECTIONS = """
 SELECT count(*) FROM information_schema.processlist WHERE user = substring_index(user(), '@', 1)
 """
@@ -68,23 +80,46 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
 
     def _open(self) -> pymysql.Connection[Any]:
         settings = self.settings
-        connection = pymysql.connect(
-            user=settings.user,
-            password=settings.password.encode(),  # as text, it would be sent in Latin-1
-            autocommit=True,
-            read_timeout=self.timeout_s,
-            write_timeout=self.timeout_s,
-            ssl=self.node.tls_context if settings.tls else None,
-            ssl_disabled=not settings.tls,
-            defer_connect=True,
-        )
-        connection.connect(self._open_socket(starts_tls_later=True))
+        try:
+            connection = self._log_in(tls=settings.tls)
+        except _NoRsaError:
+            self._fill_login_cache()
+            connection = self._log_in(tls=settings.tls)
         self._cleanup.callback(connection.close)
         if settings.wsrep_sync_wait != DEFAULT:
             connection.query(f"SET wsrep_sync_wait = {settings.wsrep_sync_wait}")
         self._leads_until = 0.0
         self._uses_database = False
         return connection
+
+    def _log_in(self, *, tls: bool) -> pymysql.Connection[Any]:
+        connection = pymysql.connect(
+            user=self.settings.user,
+            password=self.settings.password.encode(),  # as text, it would be sent in Latin-1
+            autocommit=True,
+            read_timeout=self.timeout_s,
+            write_timeout=self.timeout_s,
+            ssl=self.node.tls_context if tls else None,
+            ssl_disabled=not tls,
+            defer_connect=True,
+        )
+        sock = self._open_socket(starts_tls_later=True)
+        try:
+            connection.connect(sock)
+        except RuntimeError as error:  # PyMySQL names the package that it lacks
+            if "cryptography" in str(error):
+                raise _NoRsaError from None
+            raise
+        return connection
+
+    def _fill_login_cache(self) -> None:
+        """Since 8.0, MySQL needs TLS or RSA for an account's first login after each start."""
+        try:
+            self._log_in(tls=True).close()
+        except pymysql.MySQLError as error:
+            if _number_of(error) in _NO_TLS:
+                raise _NoRsaError from None
+            raise
 
     def _as_refusal(self, error: Exception) -> RefusedError | None:
         refusal = _REFUSALS.get(_number_of(error))
