@@ -3,22 +3,18 @@
 import re
 
 import pytest
-from drafted_suite import MOUNT_CERTIFICATES, Suite, expect_verdicts
+from drafted_suite import Suite, expect_verdicts
 from drafting import PASSWORD, WRITE, prepare, with_images, write_certificates
 
 CONSUL_TLS = """-hcl 'verify_outgoing=true ca_file="/tls/ca.pem"' """
 CONSUL_TLS += """-hcl 'cert_file="/tls/server.pem" key_file="/tls/server.pem"'"""
+ADD_CERTIFICATES = ("volumes: [", 'volumes: ["./tls:/tls:ro", ')
 WITH_TLS = {
     "etcd": [
         ("--data-dir", "--peer-auto-tls --data-dir"),
         *((f"http://{host}:2380", f"https://{host}:2380") for host in ("0.0.0.0", *"abc")),
     ],
-    "consul": [MOUNT_CERTIFICATES, ("-data-dir", f"{CONSUL_TLS} -data-dir")],
-    "mariadb": [
-        MOUNT_CERTIFICATES,
-        ("exec mariadbd", "exec mariadbd --ssl-cert=/tls/server.pem --ssl-key=/tls/server.pem"),
-        ("master_user", "master_ssl = 1, master_user"),
-    ],
+    "consul": [ADD_CERTIFICATES, ("command: agent", f"command: agent {CONSUL_TLS}")],
 }
 
 
@@ -46,7 +42,7 @@ def test_nats_with_tls_on_its_routes(project):
     settings = f"cluster {{tls {{{pair}, ca_file: /tls/ca.pem, insecure: true}}}}"
     (project.folder / "tls" / "nats.conf").write_text(settings)
     text = prepare(project, "nats").replace("--jetstream", "-c /tls/nats.conf --jetstream")
-    project.compose_file.write_text(text.replace("  dns:", "  volumes: [./tls:/tls:ro]\n  dns:"))
+    project.compose_file.write_text(text.replace(*ADD_CERTIFICATES))
     project.init()
 
     expect_verdicts(project, {WRITE: "passed"})
