@@ -7,7 +7,7 @@ from servers import program
 from .._contract.programs import archive_from_maven
 from .._search.server import JAVA_OPTIONS, SearchServer
 
-VERSION = "8.17.0"
+VERSION = "8.19.21"
 ARCHIVE = f"org.elasticsearch.distribution.integ-test-zip:elasticsearch:{VERSION}:zip"
 
 

@@ -213,3 +213,17 @@ def test_the_description_overrides_the_users_indices():
     settings = ElasticsearchSettings(kind="opensearch", translog_durability="request", replicas=1)
     weakest = {DURABILITY: "async", REPLICAS: "0"}
     assert settings.for_index([weakest], data_nodes=3) == {DURABILITY: "request", REPLICAS: "1"}
+
+
+@pytest.mark.parametrize(
+    ("version", "has_option"),
+    [("3.6.0", True), ("9.1.10", True), ("9.2.0", False), ("10.0.0-SNAPSHOT", False)],
+)
+def test_only_a_node_that_needs_it_is_asked_for_its_local_state(
+    server, driver, version, has_option
+):
+    """A newer one would log a critical deprecation."""
+    server.replies["_nodes/_local"] = {"nodes": {"a": {"version": version}}}
+    driver.require_leader()
+    (path,) = (path for _, path, _ in server.requests if "_cluster/state" in path)
+    assert path.endswith("?local") == has_option

@@ -7,6 +7,7 @@ So hardly any error proves that a write had no effect: it may even conflict with
 from __future__ import annotations
 
 import json
+import re
 from base64 import b64encode
 from collections.abc import Collection, Iterator, Mapping
 from http.client import HTTPConnection
@@ -32,6 +33,8 @@ _DENIED = (403, "security_exception")
 """A read-only index has the same status."""
 _DATA_ROLES = frozenset({"data", "data_content"})
 """A node needs one of these to get a copy of a new index."""
+_ALWAYS_LOCAL_SINCE = (9, 2)
+"""From this version, Elasticsearch answers with its own state, and deprecates `?local`."""
 _FIXED_SETTINGS = {
     "index.hidden": "true",  # from the searches of all indices
     "index.number_of_shards": "1",
@@ -80,11 +83,13 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver)
     refusals: ClassVar[Mapping[int, type[RefusedError]]] = {401: LoginError, 413: RefusedError}
 
     _has_index = False
+    _version: tuple[int, ...] = ()
     _settled_state = ""
     """The state of the cluster in which the index last had the right settings."""
 
     def _open(self) -> HTTPConnection:
         self._has_index = False
+        self._version = ()  # the node may have been upgraded
         return super()._open()
 
     def _as_refusal(self, error: Exception) -> RefusedError | None:
@@ -234,8 +239,17 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver)
             return str(node_id)
         raise OSError("it does not report its id")
 
+    def _own_version(self) -> tuple[int, ...]:
+        if not self._version:
+            for node in self._ask("GET", "_nodes/_local/process").get("nodes", {}).values():
+                numbers = re.findall(r"\d+", node.get("version", ""))
+                self._version = tuple(map(int, numbers))
+        return self._version
+
     def _state(self) -> _ClusterState:
-        path = f"_cluster/state/version,master_node,nodes,routing_table/{self.run.name}?local"
+        path = f"_cluster/state/version,master_node,nodes,routing_table/{self.run.name}"
+        if self._own_version() < _ALWAYS_LOCAL_SINCE:
+            path += "?local"
         state = self._ask("GET", path)
         try:
             index = state["routing_table"]["indices"].get(self.run.name)

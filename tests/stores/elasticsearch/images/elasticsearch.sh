@@ -1,6 +1,7 @@
 # The image elasticsearch. Sourced by .ci/store-image; needs Maven and a JDK from 17 to 23.
-# It is Elastic's small distribution for tests, with the paths, the user and the variables of the official image.
-version=8.17.0
+# It is Elastic's small distribution for tests.
+# It follows elasticsearch/ of github.com/elastic/dockerfiles: the user 1000:0 below tini, and no volume.
+version=8.19.21
 home=root/usr/share/elasticsearch
 
 mvn --quiet --batch-mode dependency:unpack -DoutputDirectory=. \
@@ -15,7 +16,9 @@ for library in $(ldd $home/jdk/{bin/java,lib/server/libjvm.so} | grep -oE '\s/(u
 done
 cp --dereference --parents /lib/*-linux-gnu/lib{dl.so.2,pthread.so.0} root # for its native libraries
 add "$(command -v bash)" "$(command -v curl)"
-with_busybox basename dirname env grep uname
+from_debian tini
+cp debian/usr/bin/tini root/bin
+with_busybox basename dirname env grep stat uname
 ln -s /usr/local/bin/bash root/bin/bash
 echo 'elasticsearch:x:1000:1000::/usr/share/elasticsearch:/bin/sh' >>root/etc/passwd
 echo 'elasticsearch:x:1000:' >root/etc/group
@@ -34,6 +37,12 @@ END
 
 cat >root/usr/local/bin/docker-entrypoint.sh <<'END'
 #!/bin/bash -e
+case ${1##*/} in
+    eswrapper | elasticsearch) shift ;;
+    *) exec "$@" ;;
+esac
+umask 002
+source bin/elasticsearch-env-from-file
 if [ -n "$ELASTIC_PASSWORD" ] && [ ! -e config/elasticsearch.keystore ]; then
     bin/elasticsearch-keystore add --force --stdin bootstrap.password <<<"$ELASTIC_PASSWORD"
 fi
@@ -41,13 +50,13 @@ exec bin/elasticsearch "$@"
 END
 chmod +x root/usr/local/bin/*
 
-cat >Dockerfile <<'END'
+build_image <<'END'
 FROM scratch
-COPY --chown=1000:1000 root /
-ENV PATH=/usr/local/bin:/bin CLI_JAVA_OPTS=-XX:TieredStopAtLevel=1
-USER 1000
+COPY --chown=1000:0 root /
+ENV PATH=/usr/share/elasticsearch/bin:$PATH ELASTIC_CONTAINER=true CLI_JAVA_OPTS=-XX:TieredStopAtLevel=1
+USER 1000:0
 WORKDIR /usr/share/elasticsearch
-CMD ["docker-entrypoint.sh"]
+EXPOSE 9200 9300
+ENTRYPOINT ["/bin/tini", "--", "/usr/local/bin/docker-entrypoint.sh"]
+CMD ["eswrapper"]
 END
-docker build --quiet --network none --tag "$marker" --tag "straybit-store:$name" . >/dev/null
-exit
