@@ -12,14 +12,14 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 SLOW_SCRIPT = "sleep 45"
 """A script for the first start that outlasts the retries of a login."""
 MONGODB = f"""
-if [ ! -e /data/WiredTiger ]; then
-    first="--dbpath /data --pidfilepath /tmp/docker-entrypoint-temp-mongod.pid"
+if [ ! -e /data/db/WiredTiger ]; then
+    first="--pidfilepath /tmp/docker-entrypoint-temp-mongod.pid"
     mongod $first --bind_ip 127.0.0.1 --fork --logpath /tmp/log
     {SLOW_SCRIPT}
-    mongo admin --eval 'db.createUser({{user: "root", pwd: "{PASSWORD}", roles: ["root"]}})'
+    mongosh admin --eval 'db.createUser({{user: "root", pwd: "{PASSWORD}", roles: ["root"]}})'
     mongod $first --shutdown
 fi
-exec mongod --dbpath /data --bind_ip_all --auth
+exec mongod --bind_ip_all --auth
 """
 POSTGRES = f"""
 export PGDATA=/var/lib/postgresql/data
@@ -34,8 +34,8 @@ fi
 exec postgres -c 'listen_addresses=*'
 """
 MYSQL = f"""
-set -- --user=mysql --datadir=/data
-if [ ! -e /data/mysql ]; then
+set -- --user=mysql
+if [ ! -e /var/lib/mysql/mysql ]; then
     mariadb-install-db "$@" --skip-test-db
     mariadbd "$@" --skip-networking &
     {SLOW_SCRIPT}

@@ -2,8 +2,10 @@
 services:
   mongo:
     image: straybit-store:mongodb
-    command: mongod --bind_ip_all --dbpath /data
+    volumes: ["mongo:/data/db"]
     dns: 127.0.0.1
+
+volumes: {mongo: {}}
 
 networks:
   default: {internal: true}

@@ -16,7 +16,7 @@ class Mongodb(KeyServer):
     kind = "mongodb"
 
     def start(self):
-        program = from_conda("mongodb=5.3.2") / "bin/mongod"
+        program = from_conda("mongodb=8.3.7") / "bin/mongod"
         self._clients = {}
         for name in NAMES:
             port = free_port()

@@ -18,7 +18,7 @@ def test_a_full_disk(cluster):
 
     with cluster.trial(FullDisk("mongo")) as trial:
         with suppress(CommandError):  # its files have room in advance, until a checkpoint
-            cluster.exec(cluster.leader(), "mongo --quiet --eval 'db.adminCommand({fsync: 1})'")
+            cluster.exec(cluster.leader(), "mongosh --quiet --eval 'db.adminCommand({fsync: 1})'")
         trial.watch(3)
     trial.expect_recovered()
 """

@@ -13,10 +13,10 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 def test_a_change_stream_gets_no_document(project):
     """One on another database is no obstacle."""
-    command = "mongod --bind_ip_all --dbpath /data --replSet shop"
+    command = "--replSet shop"
     project.write({"db": {"image": "straybit-store:mongodb", "command": command}})
     project.run("docker compose up --detach")
-    initiate = "until mongo --quiet --eval 'assert(rs.initiate().ok)'; do sleep 1; done"
+    initiate = "until mongosh --quiet --eval 'rs.initiate()'; do sleep 1; done"
     project.run(f"docker compose exec -T db sh -c {shlex.quote(initiate)}")
     service = {"image": "straybit-store:mongodb", "command": command}
     with start_driven(project, service, kind="mongodb") as system:

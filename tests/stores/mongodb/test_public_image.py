@@ -1,4 +1,4 @@
-"""An imitation of what MongoDB's public image does, and our stand-in does not."""
+"""MongoDB's public image puts the home folder, with the logs of mongosh, into its volume."""
 
 import pytest
 
@@ -12,11 +12,10 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 def test_the_log_of_mongosh_is_not_taken_for_data(project):
     """This server's data is in no volume, so a power failure could never lose any."""
-    log = "busybox mkdir -p /data/.mongodb/mongosh; echo $$ID >/data/.mongodb/mongosh/$$ID; "
     commands = {
-        "healthy": "mongo --quiet --eval 1",
-        "write": log + """mongo --quiet --eval "db.ids.insertOne({_id: '$$ID'})" """,
-        "read": "mongo --quiet --eval 'db.ids.find().forEach(one => print(one._id))'",
+        "healthy": "mongosh --quiet --eval 1",
+        "write": """mongosh --quiet --eval "db.ids.insertOne({_id: '$$ID'})" """,
+        "read": "mongosh --quiet --eval 'db.ids.find().forEach(one => print(one._id))'",
     }
     service = {"image": "straybit-store:mongodb", "command": "mongod --dbpath /tmp"}
     description = {key: {"mongo": command} for key, command in commands.items()}

@@ -12,7 +12,7 @@ from pymongo.read_concern import ReadConcern
 
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.stores.capabilities import CandidacyQuery, Flusher
-from straybit.stores.driver import FollowerError, LoginError, before_sending
+from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
 from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.listeners import Listener
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
@@ -95,7 +95,11 @@ class MongodbDriver(KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery
                 options["tlsCertificateKeyFile"] = files.enter_context(self.node.identity_file())
             client = _Client(*self.node.address(), **options)
         self._cleanup.callback(client.close)
-        client.admin.command("ping")
+        try:
+            client.admin.command("ping")
+        except errors.ConfigurationError:
+            _require_compatible(client)
+            raise
         self._has_collection = False
         return client
 
@@ -254,6 +258,15 @@ def _value_in(document: _Document) -> bytes:
     """A document that damage has given another form has a wrong value, and is no failed read."""
     value = document.get("value")
     return bytes(value) if isinstance(value, bytes) else repr(document).encode()
+
+
+def _require_compatible(client: _Client) -> None:
+    """New releases of the library drop old servers: 4.20 needs MongoDB 4.4."""
+    try:
+        client.topology_description.check_compatible()
+    except errors.ConfigurationError as error:
+        advice = f"Replace pymongo {pymongo.version} with a release that supports this server"
+        raise UnsupportedServerError(f"{error} {advice}") from None
 
 
 DRIVER = MongodbDriver
