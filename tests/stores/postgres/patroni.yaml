@@ -1,21 +1,21 @@
 # Three PostgreSQL servers under Patroni, with its default times. The password is only in its file.
 x-node: &node
   image: straybit-store:patroni
-  user: postgres
   command: sh /start.sh
   configs: [{source: start, target: /start.sh}, {source: patroni, target: /patroni.yml}]
   depends_on: [etcd]
   dns: 127.0.0.1
 
 services:
-  pg-1: {<<: *node, hostname: pg-1}
-  pg-2: {<<: *node, hostname: pg-2}
-  pg-3: {<<: *node, hostname: pg-3}
+  pg-1: {<<: *node, hostname: pg-1, volumes: ["pg-1:/home/postgres"]}
+  pg-2: {<<: *node, hostname: pg-2, volumes: ["pg-2:/home/postgres"]}
+  pg-3: {<<: *node, hostname: pg-3, volumes: ["pg-3:/home/postgres"]}
   etcd:
     image: straybit-store:etcd
     command: >-
-      etcd --data-dir /data/etcd --listen-client-urls http://0.0.0.0:2379
+      etcd --data-dir /etcd-data --listen-client-urls http://0.0.0.0:2379
       --advertise-client-urls http://etcd:2379
+    volumes: ["etcd:/etcd-data"]
     dns: 127.0.0.1
 
 configs:
@@ -34,11 +34,9 @@ configs:
         dcs:
           synchronous_mode: false
           postgresql: {use_pg_rewind: true}
-        initdb: [data-checksums]
       postgresql:
         listen: 0.0.0.0:5432
-        bin_dir: /usr/lib/postgresql/15/bin
-        data_dir: /data/postgres
+        data_dir: /home/postgres/data
         pg_hba: [local all all trust, host all all all md5, host replication all all md5]
         authentication:
           replication:
@@ -47,6 +45,8 @@ configs:
           superuser:
             username: postgres
             password: tulip-7Hq2
+
+volumes: {pg-1: {}, pg-2: {}, pg-3: {}, etcd: {}}
 
 networks:
   default: {internal: true}

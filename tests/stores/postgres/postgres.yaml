@@ -1,28 +1,34 @@
 # A primary, and a standby that streams from it. Only the primary has the variable for the user.
 x-node: &node
-  image: postgres:16-alpine
-  configs: [{source: start, target: /start.sh}]
-  stop_signal: SIGINT # as in the official image
+  image: straybit-store:postgres
   dns: 127.0.0.1
 
 services:
   primary:
     <<: *node
-    command: sh /start.sh initdb --data-checksums -U shop
-    environment: {POSTGRES_USER: shop}
+    environment: {POSTGRES_USER: shop, POSTGRES_PASSWORD: tulip-7Hq2}
+    configs: [{source: primary, target: /docker-entrypoint-initdb.d/replication.sh}]
+    volumes: ["primary:/var/lib/postgresql"]
   standby:
     <<: *node
-    command: sh /start.sh pg_basebackup -h primary -U shop -R -c fast
+    user: postgres
+    command: sh /start.sh
+    environment: {PGPASSWORD: tulip-7Hq2}
+    configs: [{source: standby, target: /start.sh}]
+    volumes: ["standby:/var/lib/postgresql"]
 
 configs:
-  start:
+  primary:
     content: |
-      export PGDATA=/var/lib/postgresql/data
+      echo 'host replication all all scram-sha-256' >>$$PGDATA/pg_hba.conf
+  standby:
+    content: |
       if [ ! -e $$PGDATA ]; then
-          until "$$@" -D $$PGDATA; do sleep 1; done
-          echo 'host replication all all trust' >>$$PGDATA/pg_hba.conf
+          until pg_basebackup -h primary -U shop -R -c fast -D $$PGDATA; do sleep 1; done
       fi
-      exec postgres -c 'listen_addresses=*'
+      exec postgres
+
+volumes: {primary: {}, standby: {}}
 
 networks:
   default: {internal: true}

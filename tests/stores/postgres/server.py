@@ -5,10 +5,11 @@ import subprocess
 from typing import ClassVar
 
 import pg8000.native
-from servers import free_port, new_database, program
+from servers import free_port
 
 from .._contract.process import unprivileged
-from .._contract.server import HOST, NAMES, KeyServer
+from .._contract.programs import _run
+from .._contract.server import HOST, KeyServer
 
 SETTINGS = {
     "listen_addresses": HOST,
@@ -27,12 +28,14 @@ class Postgres(KeyServer):
     user = unprivileged("postgres")
 
     def start(self):
-        for name in NAMES:
-            archive = new_database(self.user)
-            unpack = ["tar", "-xpf", "-"]
-            subprocess.run(
-                unpack, input=archive, cwd=self.folder / name, user=self.user, check=True
-            )
+        # The cache may be closed to the server's user, and a copy would still read files there.
+        prefix = self.folder / "programs"
+        options = ["--yes", "--quiet", "--channel=conda-forge", f"--prefix={prefix}"]
+        _run("micromamba", "create", *options, "postgresql=18.6")
+        self._programs = prefix / "bin"
+        initdb = [self._programs / "initdb", "--auth=trust", "--username=tester", "--no-sync"]
+        for command in ([*initdb, "--wal-segsize=1", "a/data"], ["cp", "-a", "a/data", "b"]):
+            subprocess.run(command, cwd=self.folder, user=self.user, check=True)
         primary = self._add("a")
         (self.folder / "b/data/standby.signal").touch()
         self._add("b", primary_conninfo=f"host={HOST} port={primary.port} user=tester")
@@ -41,7 +44,7 @@ class Postgres(KeyServer):
         port = free_port()
         settings = {**SETTINGS, "port": port, **more}
         options = [f"--{setting}={value}" for setting, value in settings.items()]
-        node = self.add_node(name, port, [program("postgres", "postgresql"), "-Ddata", *options])
+        node = self.add_node(name, port, [self._programs / "postgres", "-Ddata", *options])
         self.cleanup.callback(node.process.stop, signal.SIGQUIT)  # a kill would leak shared memory
         return node
 

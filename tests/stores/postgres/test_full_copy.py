@@ -30,6 +30,16 @@ def test_a_standby_without_a_slot_cannot_catch_up(project):
     assert "primary_slot_name" in output
 
 
+def test_the_cause_needs_no_line_of_the_standby(project):
+    """Like Spilo, it logs only to files."""
+    suite = Suite(project, "postgres", ("exec postgres", "exec postgres -c logging_collector=on"))
+    project.tests.write_text(outrun_tests("Kill"))
+
+    output = suite.expect({"test_Kill": "failed .*standby reported no full copy"})
+
+    assert "primary_slot_name" in output
+
+
 def test_a_slot_keeps_the_log_up_to_its_limit(project):
     """Until then, the standby catches up from that log."""
     suite = Suite(project, "postgres", (" -R ", " -R -C -S spare "))
@@ -46,7 +56,7 @@ def test_a_slot_keeps_the_log_up_to_its_limit(project):
 def test_a_standby_that_takes_a_new_backup_passes(project):
     """Its script does that at each start."""
     check = "if [ ! -e"
-    suite = Suite(project, "postgres", (check, f"[ $$1 = initdb ] || rm -rf $$PGDATA; {check}"))
+    suite = Suite(project, "postgres", (check, f"rm -rf $$PGDATA; {check}"))
     project.tests.write_text(outrun_tests("Kill"))
 
     suite.expect({"test_Kill": COPIED})

@@ -5,16 +5,16 @@ import pytest
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 POSTGRES = """
-export PGDATA=/var/lib/postgresql/data
 initdb -N -U postgres && echo 'host all all all trust' >>$$PGDATA/pg_hba.conf
 echo 'CREATE PUBLICATION everything FOR ALL TABLES' | postgres --single postgres
-exec postgres -c 'listen_addresses=*' -c wal_level=logical -c log_statement=mod
+exec postgres -c wal_level=logical -c log_statement=mod
 """
 
 
 def test_neither_init_nor_a_test_writes_into_a_publication(project):
     """Both name the publication and the setting. The server logs each statement that writes."""
-    project.write({"db": {"image": "postgres:16-alpine", "command": ["sh", "-c", POSTGRES]}})
+    service = {"image": "straybit-store:postgres", "user": "postgres"}
+    project.write({"db": {**service, "command": ["sh", "-c", POSTGRES]}})
     project.run("docker compose up --detach")
     output = " ".join(project.init().split())
     assert "the publication everything covers every new table" in output

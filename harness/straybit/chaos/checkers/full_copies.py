@@ -36,6 +36,16 @@ def has_unread_copy(history: TrialHistory) -> bool:
     return False
 
 
+def is_left_behind(copy: FullCopy, history: TrialHistory) -> bool:
+    """Return whether the node got no copy. It says so, or lacks all the writes that need one."""
+    if copy.receipt:
+        return False
+    if copy.refusal:
+        return True
+    reading = _audit_of(copy, history)
+    return reading is not None and bool(copy.keys) and set(copy.keys).issubset(reading.missing)
+
+
 def _was_read(copy: FullCopy, history: TrialHistory) -> bool:
     reading = _audit_of(copy, history)
     if reading is None or copy.receipt is None or reading.began < copy.receipt.at:

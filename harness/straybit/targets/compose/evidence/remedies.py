@@ -11,6 +11,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.culprits import nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.full_copies import is_left_behind
 from straybit.chaos.checkers.stores import stores_by_service
 from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import TrialHistory
@@ -59,7 +60,8 @@ def explain_history(
             continue
         hit = (period for period in history.periods if store in software.stores_of(period.services))
         faults = {period.kind for period in hit}
-        if any(copy.refusal and not copy.receipt for copy in history.full_copies):
+        copies = [one for one in history.full_copies if store in software.stores_of([one.node])]
+        if any(is_left_behind(copy, history) for copy in copies):
             faults = {OUTRUN}
         yield from explain_risks(
             store,

@@ -115,7 +115,7 @@ class DriverTryout:
     # -- settings ----------------------------------------------------------------------------------
 
     def _candidates(self, nodes: Sequence[str]) -> Iterator[_Named]:
-        """Yield the plainest first. A tunnel into the container is the slower way."""
+        """Yield the plainest first. A tunnel into the container is last, since no fault hits it."""
         store = self._matches[nodes[0]].store
         containers = [name for node in nodes for name in self._services.replicas_of(node)]
         sources = list(map(self._services.login_source, containers))
@@ -127,7 +127,7 @@ class DriverTryout:
         ports = self._ports_of(nodes, store)
 
         name = nodes[0] if len(containers) == 1 else store.group
-        for tls, host, port, login in itertools.product((False, True), _HOSTS, ports, logins):
+        for host, tls, port, login in itertools.product(_HOSTS, (False, True), ports, logins):
             if tls or "certificate" not in login:
                 values = {"kind": store.kind, "nodes": nodes, "port": port, "host": host}
                 yield name, parse_store(name, {**values, "tls": tls, **login})
