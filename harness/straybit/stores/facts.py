@@ -152,6 +152,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Raise `recovery_budget_s` if the default timers of the store need more.
     With `can_coordinate`, other stores may elect their leaders in it.
     `data_marker` is a pattern for a path that each of its data folders has, relative to that.
+    `databases` has the places that may name the application's database, which the draft prefers.
     `in_config` has the default of each setting that the survey must read in the configuration file.
     `folder_setting` is the option or variable that chooses this folder.
 
@@ -189,6 +190,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     can_coordinate: bool = False
     data_marker: str = ""
     folder_setting: str = ""
+    databases: tuple[str, ...] = ()
     in_config: dict[str, str] = {}
     failovers: tuple[FailoverMode, ...] = ()
     weaknesses: tuple[Weakness, ...] = ()

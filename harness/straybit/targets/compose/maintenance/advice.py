@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from straybit.chaos.history.records import Diagnosis
@@ -25,22 +26,19 @@ class LeftBehind:
     """Where it has lasting volumes without any data."""
     folder_setting: str = ""
 
-    def volumes(self) -> dict[str, str]:
-        """Return a name for each volume that it needs, with the mount point."""
-        points = sorted({folder.point for folder in (*self.unmounted, *self.anonymous)} - {ROOT})
-        if len(points) == 1:
-            return {f"{self.service}-data": points[0]}
-        return {f"{self.service}-data-{number}": one for number, one in enumerate(points, 1)}
+    def points(self) -> list[str]:
+        """Return where it needs a volume, and can have one."""
+        return sorted({folder.point for folder in (*self.unmounted, *self.anonymous)} - {ROOT})
 
 
-def diagnose(containers: Sequence[LeftBehind]) -> Diagnosis | None:
-    """Return None if all data has reached the new containers."""
+def diagnose(containers: Sequence[LeftBehind], taken: Collection[str] = ()) -> Diagnosis | None:
+    """Return None if all data has reached the new containers. `taken` has names of volumes."""
     affected = [one for one in containers if any(_causes(one))]
     services = list({one.service: one for one in affected}.values())
     if not services:
         return None
     cause = " ".join(sentence for one in services for sentence in _causes(one))
-    lines = list(_remedies(services))
+    lines = list(_remedies(services, taken))
     if len(services) < len(affected):
         lines.append("Replicas cannot share these, so give each a service of its own.")
     lines.append("That change replaces the containers, too. First save any data that you need.")
@@ -65,28 +63,38 @@ def _causes(one: LeftBehind) -> Iterator[str]:
         )
 
 
-def _remedies(services: Sequence[LeftBehind]) -> Iterator[str]:
-    if lines := list(_compose_lines(services)):
+def _remedies(services: Sequence[LeftBehind], taken: Collection[str]) -> Iterator[str]:
+    if lines := list(_compose_lines(services, taken)):
         yield "add these lines to the compose file:"
         yield from (f"    {line}" for line in lines)
     for one in services:
         setting = f"`{one.folder_setting}`" if one.folder_setting else "the data folder"
         if any(folder.point == ROOT for folder in one.unmounted):
             yield f"{one.service} needs a named volume. Set {setting} to its mount point."
-        elif one.volumes() and one.unused_points:
+        elif one.points() and one.unused_points:
             point = one.unused_points[0]
             yield f"Or use the volume that {one.service} has: set {setting} to {point}."
 
 
-def _compose_lines(services: Sequence[LeftBehind]) -> Iterator[str]:
-    if changed := [one for one in services if one.volumes() or one.named_after_host]:
+def _compose_lines(services: Sequence[LeftBehind], taken: Collection[str]) -> Iterator[str]:
+    if changed := [one for one in services if one.points() or one.named_after_host]:
         yield "services:"
+    volumes: list[str] = []
     for one in changed:
         yield f"  {one.service}:"
         if one.named_after_host:
             yield f"    hostname: {one.service}"
-        if mounts := [f"{volume}:{point}" for volume, point in one.volumes().items()]:
-            yield f"    volumes: {json.dumps(mounts).replace('$', '$$')}"
-    if volumes := [volume for one in changed for volume in one.volumes()]:
+        mounts = []
+        for point in one.points():
+            volumes.append(_free_name(f"{one.service}-data", [*taken, *volumes]))
+            mounts.append(f"{volumes[-1]}:{point}".replace("$", "$$"))
+        if mounts:
+            yield f"    volumes: {json.dumps(mounts)}"
+    if volumes:
         yield "volumes:"
         yield from (f"  {volume}:" for volume in volumes)
+
+
+def _free_name(stem: str, taken: Collection[str]) -> str:
+    numbered = (f"{stem}-{number}" for number in itertools.count(2))
+    return next(name for name in itertools.chain([stem], numbered) if name not in taken)

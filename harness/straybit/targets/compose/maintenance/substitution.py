@@ -72,5 +72,6 @@ class Substitution(ClusterChange):
     def diagnosis(self) -> Diagnosis | None:
         """See NewContainers."""
         with suppress(BackendError):  # advice must not change a verdict
-            return diagnose(find_left_behind(self._services, self._system.disks, self._replaced))
+            left_behind = find_left_behind(self._services, self._system.disks, self._replaced)
+            return diagnose(left_behind, self._services.application.model.get("volumes") or ())
         return None

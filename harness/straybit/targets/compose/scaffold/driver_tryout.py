@@ -9,6 +9,8 @@ from contextlib import ExitStack, closing
 from dataclasses import replace
 from functools import partial
 
+import msgspec
+
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.steady import await_no_problems
@@ -66,6 +68,8 @@ class DriverTryout:
         if (nodes := tuple(sorted(names))) not in self._tried:
             candidates = [own] if own else list(self._candidates(nodes))
             tried, driven = self._log_in(candidates, self._start_timeout_s(nodes))
+            if driven is not None and own is None:
+                tried, driven = self._in_applications_database(driven) or (tried, driven)
             if driven is not None:
                 self._cleanup.callback(self._remove_data, driven)
                 tried = replace(tried, error=self._write_and_read(driven))
@@ -120,7 +124,7 @@ class DriverTryout:
     # -- settings ----------------------------------------------------------------------------------
 
     def _candidates(self, nodes: Sequence[str]) -> Iterator[_Named]:
-        """Yield the plainest first. A tunnel into the container is the slower way."""
+        """Yield the plainest first. A tunnel into the container is last, since no fault hits it."""
         store = self._matches[nodes[0]].store
         containers = [name for node in nodes for name in self._services.replicas_of(node)]
         sources = list(map(self._services.login_source, containers))
@@ -132,7 +136,7 @@ class DriverTryout:
         ports = self._ports_of(nodes, store)
 
         name = nodes[0] if len(containers) == 1 else store.group
-        for tls, host, port, login in itertools.product((False, True), _HOSTS, ports, logins):
+        for host, tls, port, login in itertools.product(_HOSTS, (False, True), ports, logins):
             if tls or "certificate" not in login:
                 values = {"kind": store.kind, "nodes": nodes, "port": port, "host": host}
                 yield name, parse_store(name, {**values, "tls": tls, **login})
@@ -181,6 +185,24 @@ class DriverTryout:
             working = results[-1]
             return working if try_in_turn() else results[-1]
         return results[-1]
+
+    def _in_applications_database(self, working: DrivenStore) -> _Result | None:
+        """That may have weaker settings than the default one. Return None unless it is safe."""
+        store = self._matches[working.settings.nodes[0]].store
+        sources = list(map(self._services.login_source, working.containers))
+        place = next(existing_places(store.databases, sources, ()), "")
+        current = working.settings.texts().get("database", "")
+        if not place or resolve(place, sources) == resolve(current, sources):
+            return None
+        settings = msgspec.structs.replace(working.settings, database=place)
+        tried, driven = self._try_login(working.name, settings)
+        if objection := tried.error if driven is None else driven.why_unsafe():
+            self._say(
+                f"{working.name} is tested in the database {current}, whose settings may differ "
+                f"from those of {place}. The reason: {objection}"
+            )
+            return None
+        return tried, driven
 
     def _try_login(self, name: str, settings: StoreSettings) -> _Result:
         try:

@@ -95,3 +95,9 @@ def test_the_remedy_has_only_the_services_that_need_it():
     assert 'services:\n      db:\n        volumes: ["db-data:/data"]\n    volumes:' in remedy
     assert "cache needs a named volume. Set `--dir`" in remedy
     assert "a service of its own" in remedy
+
+
+def test_the_remedy_names_no_volume_that_exists():
+    """That may hold other data."""
+    db = LeftBehind("db", unmounted=[DataFolder("/a", "/a"), DataFolder("/b", "/b")])
+    assert '["db-data-2:/a", "db-data-3:/b"]' in diagnose([db], ["db-data"]).remedy
