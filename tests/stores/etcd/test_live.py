@@ -1,6 +1,6 @@
 """The two commands on etcd."""
 
-from drafting import KILL, WRITE, draft_suite
+from drafting import DOWN, KILL, WRITE, draft_suite
 
 from .._live.run import LIVE, PASSES, STORES_WRONG_DATA, run_live, slow_down
 from .._live.witness import Witness
@@ -15,4 +15,4 @@ def test_three_members(project):
     draft_suite(project, "etcd", is_running=True)
     slow_down(project)
 
-    run_live(project, "etcd", witness, {KILL: PASSES, WRITE: STORES_WRONG_DATA})
+    run_live(project, "etcd", witness, {KILL: PASSES, DOWN: PASSES, WRITE: STORES_WRONG_DATA})

@@ -3,7 +3,7 @@
 import re
 from functools import partial
 
-from drafting import KILL, POWER, draft_suite
+from drafting import DOWN, KILL, POWER, draft_suite
 
 from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
 from .._live.s3 import read_objects
@@ -19,4 +19,6 @@ def test_three_replicas(project):
     key, secret = (re.search(rf"&{name} (\w+)", text)[1] for name in ("key", "secret"))
     read = partial(read_objects, port=80, key=key, secret=secret, region="garage")
 
-    run_live(project, "garage", Witness(read, ["lb"]), {KILL: PASSES, POWER: AS_WITNESSED})
+    run_live(
+        project, "garage", Witness(read, ["lb"]), {KILL: PASSES, DOWN: PASSES, POWER: AS_WITNESSED}
+    )

@@ -1,6 +1,6 @@
 """The two commands on Kafka."""
 
-from drafting import KILL, POWER, draft_suite
+from drafting import DOWN, KILL, POWER, draft_suite
 
 from .._live.run import LIVE, LOSES_WRITES, PASSES, run_live, slow_down
 from .._live.witness import Witness
@@ -15,7 +15,7 @@ def test_three_brokers(project):
     draft_suite(project, "kafka", is_running=False)
     slow_down(project)
 
-    output = run_live(project, "kafka", witness, {KILL: PASSES, POWER: LOSES_WRITES})
+    output = run_live(project, "kafka", witness, {KILL: PASSES, DOWN: PASSES, POWER: LOSES_WRITES})
 
     assert "flush.messages=1" in output
     assert "warnings summary" not in output  # of its client library

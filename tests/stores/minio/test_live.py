@@ -1,6 +1,6 @@
 """The two commands on MinIO."""
 
-from drafting import KILL, PASSWORD, POWER, draft_suite
+from drafting import DOWN, KILL, PASSWORD, POWER, draft_suite
 
 from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
 from .._live.s3 import read_objects
@@ -17,4 +17,9 @@ def test_four_servers(project):
     """A power failure may undo the last renames."""
     draft_suite(project, "minio", is_running=False)
 
-    run_live(project, "minio", Witness(read, ["nginx"]), {KILL: PASSES, POWER: AS_WITNESSED})
+    run_live(
+        project,
+        "minio",
+        Witness(read, ["nginx"]),
+        {KILL: PASSES, DOWN: PASSES, POWER: AS_WITNESSED},
+    )

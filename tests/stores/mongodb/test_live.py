@@ -1,6 +1,6 @@
 """The two commands on MongoDB."""
 
-from drafting import KILL, draft_suite
+from drafting import DOWN, KILL, draft_suite
 
 from .._live.run import LIVE, PASSES, Expected, run_live, slow_down
 from .._live.witness import Witness
@@ -31,4 +31,9 @@ def test_replica_set(project):
     slow_down(project)
     project.tests.write_text(project.tests.read_text() + FULL_DISK_TEST)
 
-    run_live(project, "mongodb", witness, {KILL: PASSES, FULL_DISK: Expected("failed", "CRASH")})
+    run_live(
+        project,
+        "mongodb",
+        witness,
+        {KILL: PASSES, DOWN: PASSES, FULL_DISK: Expected("failed", "CRASH")},
+    )

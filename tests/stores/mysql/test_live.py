@@ -2,7 +2,7 @@
 
 import os
 
-from drafting import FAILOVER, KILL, POWER, draft_suite
+from drafting import DOWN, FAILOVER, KILL, POWER, draft_suite
 
 from .._live.run import LIVE, LOSES_WRITES, PASSES, run_live, slow_down
 from .._live.witness import Witness
@@ -18,7 +18,7 @@ def test_mysql(project, plain_install, monkeypatch):
     draft_suite(project, "mysql", is_running=False)
     slow_down(project)
 
-    run_live(project, "mysql/mysql", witness, {KILL: PASSES, POWER: PASSES})
+    run_live(project, "mysql/mysql", witness, {KILL: PASSES, DOWN: PASSES, POWER: PASSES})
 
 
 def test_replica(project):
@@ -27,7 +27,9 @@ def test_replica(project):
     draft_suite(project, "mariadb", is_running=False)
     slow_down(project)
 
-    output = run_live(project, "mysql/replica", witness, {KILL: PASSES, POWER: LOSES_WRITES})
+    output = run_live(
+        project, "mysql/replica", witness, {KILL: PASSES, DOWN: PASSES, POWER: LOSES_WRITES}
+    )
 
     assert "sync_binlog=1" in output
 
@@ -38,4 +40,4 @@ def test_galera(project):
     draft_suite(project, "galera", is_running=False)
     slow_down(project)
 
-    run_live(project, "mysql/galera", witness, {KILL: PASSES, FAILOVER: PASSES})
+    run_live(project, "mysql/galera", witness, {KILL: PASSES, DOWN: PASSES, FAILOVER: PASSES})

@@ -1,6 +1,6 @@
 """The two commands on NATS."""
 
-from drafting import KILL, POWER, draft_suite
+from drafting import DOWN, KILL, POWER, draft_suite
 
 from .._live.run import LIVE, LOSES_WRITES, PASSES, run_live, slow_down
 from .._live.witness import Witness
@@ -15,6 +15,6 @@ def test_three_servers(project):
     draft_suite(project, "nats", is_running=False)
     slow_down(project)
 
-    output = run_live(project, "nats", witness, {KILL: PASSES, POWER: LOSES_WRITES})
+    output = run_live(project, "nats", witness, {KILL: PASSES, DOWN: PASSES, POWER: LOSES_WRITES})
 
     assert "sync_interval: always" in output

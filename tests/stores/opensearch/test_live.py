@@ -1,6 +1,6 @@
 """The two commands on OpenSearch."""
 
-from drafting import KILL, WRITE, draft_suite
+from drafting import DOWN, KILL, WRITE, draft_suite
 
 from .._live.run import LIVE, PASSES, STORES_WRONG_DATA, run_live, slow_down
 from .._live.witness import Witness
@@ -15,4 +15,4 @@ def test_three_nodes(project):
     draft_suite(project, "opensearch", is_running=False)
     slow_down(project)
 
-    run_live(project, "opensearch", witness, {KILL: PASSES, WRITE: STORES_WRONG_DATA})
+    run_live(project, "opensearch", witness, {KILL: PASSES, DOWN: PASSES, WRITE: STORES_WRONG_DATA})

@@ -1,6 +1,6 @@
 """The two commands on PostgreSQL."""
 
-from drafting import FAILOVER, KILL, WRITE, draft_suite
+from drafting import DOWN, FAILOVER, KILL, WRITE, draft_suite
 
 from .._live.run import AS_WITNESSED, LIVE, LOSES_WRITES, PASSES, run_live, slow_down
 from .._live.witness import Witness
@@ -15,7 +15,9 @@ def test_standby(project):
     draft_suite(project, "postgres", is_running=False)
     slow_down(project)
 
-    run_live(project, "postgres/standby", witness, {KILL: PASSES, WRITE: LOSES_WRITES})
+    run_live(
+        project, "postgres/standby", witness, {KILL: PASSES, DOWN: PASSES, WRITE: LOSES_WRITES}
+    )
 
 
 def test_patroni(project):
@@ -24,7 +26,7 @@ def test_patroni(project):
     draft_suite(project, "patroni", is_running=False)
     slow_down(project)
 
-    expected = {KILL: AS_WITNESSED, FAILOVER: LOSES_WRITES}
+    expected = {DOWN: AS_WITNESSED, KILL: AS_WITNESSED, FAILOVER: LOSES_WRITES}
     output = run_live(project, "postgres/patroni", witness, expected)
 
     assert "synchronous_mode" in output

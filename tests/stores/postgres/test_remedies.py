@@ -51,6 +51,6 @@ def test_init_prefers_tls_to_the_loopback(project):
 def test_patroni_needs_a_synchronous_standby(project):
     """test_live.py has the failover without one. Its etcd gets one test, after those of the data."""
     suite = Suite(project, "patroni", ("synchronous_mode: false", "synchronous_mode: true"))
-    assert project.tests.read_text().count('"etcd"') == 1
+    assert project.tests.read_text().count('Kill("etcd")') == 1
     # After the kill, Patroni takes some seconds to choose a synchronous standby again.
     suite.expect({KILL: "passed", FAILOVER: "passed", COORDINATOR: "passed"})

@@ -1,6 +1,6 @@
 """The two commands on Redis and Valkey."""
 
-from drafting import FAILOVER, KILL, PASSWORD, WRITE, draft_suite
+from drafting import DOWN, FAILOVER, KILL, PASSWORD, WRITE, draft_suite
 
 from .._live.run import (
     AS_WITNESSED,
@@ -38,7 +38,12 @@ def test_sentinel(project):
     draft_suite(project, "sentinel", is_running=False)
     slow_down(project)
 
-    run_live(project, "redis/sentinel", witness, {FAILOVER: LOSES_WRITES, KILL: AS_WITNESSED})
+    run_live(
+        project,
+        "redis/sentinel",
+        witness,
+        {DOWN: PASSES, FAILOVER: LOSES_WRITES, KILL: AS_WITNESSED},
+    )
 
 
 def test_valkey_cluster(project):

@@ -2,7 +2,7 @@
 
 import re
 
-from drafting import KILL, POWER, draft_suite
+from drafting import DOWN, KILL, POWER, draft_suite
 
 from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
 from .._live.s3 import read_objects
@@ -22,4 +22,9 @@ def test_two_copies(project):
     """By default, it does not sync. The witness says whether objects are gone or unreadable."""
     draft_suite(project, "seaweedfs", is_running=False)
 
-    run_live(project, "seaweedfs", Witness(read, ["s3"]), {KILL: PASSES, POWER: AS_WITNESSED})
+    run_live(
+        project,
+        "seaweedfs",
+        Witness(read, ["s3"]),
+        {KILL: PASSES, DOWN: PASSES, POWER: AS_WITNESSED},
+    )
