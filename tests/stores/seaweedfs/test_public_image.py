@@ -1,4 +1,4 @@
-"""An imitation of what SeaweedFS's public image does, and our stand-in does not."""
+"""SeaweedFS with the options that the entry point of its image adds."""
 
 import pytest
 
@@ -12,8 +12,7 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 def test_seaweedfs_has_room_for_new_volumes_on_a_private_disk(project):
     """Its image reserves 1 GB for each, and allows as many as fit on the disk."""
-    command = "server -s3 -s3.iam=false -ip.bind=0.0.0.0 -dir=/data -master.peers=none"
-    command += " -volume.max=0 -master.volumeSizeLimitMB=1024 -master.volumePreallocate"
+    command = "server -s3 -s3.iam=false -ip.bind=0.0.0.0 -master.peers=none"
     description = {"s3": {"store": {"anonymous": True, "port": 8333}}}
     service = {"image": "chrislusf/seaweedfs:4.18", "command": command}
     project.write({"store": service}, **{"x-straybit": description})
