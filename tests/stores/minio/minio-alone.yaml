@@ -2,8 +2,11 @@
 services:
   minio:
     image: straybit-store:minio
-    command: minio server /data
+    command: server /data
+    volumes: ["data:/data"]
     dns: 127.0.0.1
+
+volumes: {data: {}}
 
 networks:
   default: {internal: true}

@@ -1,19 +1,18 @@
 # Four servers with two drives each, behind nginx.
 x-node: &node
   image: straybit-store:minio
-  command: minio server http://minio{1...4}/data/drive{1...2}
+  command: server http://minio{1...4}/data{1...2}
   environment:
     MINIO_ROOT_USER: shop
     MINIO_ROOT_PASSWORD: tulip-7Hq2
     MINIO_UPDATE: "off"
-    MINIO_CI_CD: "on" # lets the drives share a disk with the system
   dns: 127.0.0.1
 
 services:
-  minio1: {<<: *node, hostname: minio1}
-  minio2: {<<: *node, hostname: minio2}
-  minio3: {<<: *node, hostname: minio3}
-  minio4: {<<: *node, hostname: minio4}
+  minio1: {<<: *node, hostname: minio1, volumes: ["data1-1:/data1", "data1-2:/data2"]}
+  minio2: {<<: *node, hostname: minio2, volumes: ["data2-1:/data1", "data2-2:/data2"]}
+  minio3: {<<: *node, hostname: minio3, volumes: ["data3-1:/data1", "data3-2:/data2"]}
+  minio4: {<<: *node, hostname: minio4, volumes: ["data4-1:/data1", "data4-2:/data2"]}
   nginx:
     image: nginx:alpine
     configs: [{source: nginx, target: /etc/nginx/nginx.conf}]
@@ -21,6 +20,16 @@ services:
     depends_on: [minio1, minio2, minio3, minio4]
     networks: [default, public]
     dns: 127.0.0.1
+
+volumes:
+  data1-1:
+  data1-2:
+  data2-1:
+  data2-2:
+  data3-1:
+  data3-2:
+  data4-1:
+  data4-2:
 
 configs:
   nginx:

@@ -1,16 +1,12 @@
 """The two commands on MinIO."""
 
-from drafting import KILL, PASSWORD, POWER, draft_suite
+from drafting import KILL, POWER, draft_suite
 
 from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
-from .._live.s3 import read_objects
 from .._live.witness import Witness
+from .witness import read
 
 pytestmark = LIVE
-
-
-def read(node):
-    return read_objects(node, 9000, key="shop", secret=PASSWORD)
 
 
 def test_four_servers(project):
