@@ -8,7 +8,7 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 POSTGRES_TESTS = """
 def ask(cluster, sql):
-    return cluster.exec("primary", ["psql", "-U", "shop", "-d", "postgres", "-c", sql])
+    return cluster.exec("primary", ["psql", "-U", "shop", "-c", sql])
 
 
 def test_short_slot(cluster):
