@@ -28,6 +28,6 @@ class Elasticsearch(SearchServer):
             [home / "bin/elasticsearch", *options],
             ES_JAVA_HOME=str(java.parents[1]),
             ES_JAVA_OPTS=" ".join(JAVA_OPTIONS),
-            ES_TMPDIR=str(self.folder / name),
+            ES_TMPDIR=str(home / "logs"),  # it refuses a folder that contains its libraries
             CLI_JAVA_OPTS="-XX:TieredStopAtLevel=1",
         )
