@@ -1,8 +1,10 @@
 """Two nodes of OpenSearch, with only the modules that they need."""
 
-from .._contract.programs import from_conda
+from .._contract.programs import archive_from_maven, from_conda
 from .._search.server import JAVA_OPTIONS, SearchServer
 
+VERSION = "3.6.0"
+ARCHIVE = f"org.opensearch.distribution.integ-test-zip:opensearch:{VERSION}:zip"
 PROPERTIES = {
     "java.security.manager": "allow",
     "log4j2.disable.jmx": "true",
@@ -16,9 +18,8 @@ class Opensearch(SearchServer):
     kind = "opensearch"
 
     def start(self):
-        prefix = from_conda("opensearch=3.5.0", "openjdk=21")
-        self._source = prefix / "libexec/opensearch"
-        self.install(prefix / "lib/jvm", self.folder / "jvm")
+        self._source = archive_from_maven(ARCHIVE) / f"opensearch-{VERSION}"
+        self.install(from_conda("openjdk=21") / "lib/jvm", self.folder / "jvm")
         self.install(self._source / "lib", self.folder / "lib")
         # It needs the classes of its sandbox, but starts faster without the agent that enforces it.
         self.install(self._source / "agent", self.folder / "agent")

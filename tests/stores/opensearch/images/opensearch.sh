@@ -1,18 +1,27 @@
 # The images opensearch and opensearch2. Sourced by .ci/store-image; needs Maven and a C compiler.
-# They have the paths, the user and the variables of the official image. Only opensearch2 has the security plugin.
+# They follow docker/release/ of github.com/opensearch-project/opensearch-build: the user 1000, and no volume.
+# opensearch2 is kept for its security plugin, which must have exactly the version of the server.
 case $name in
-    opensearch) version=3.5.0 ;;
+    opensearch) version=3.6.0 ;;
     opensearch2) version=2.19.1 ;;
     *) echo "store-image: there is no recipe for $name" >&2; exit 2 ;;
 esac
 
 home=root/usr/share/opensearch
 mkdir -p $home/{data,logs,modules,plugins,extensions}
-micromamba create --yes --quiet --prefix "$work/conda" --channel conda-forge opensearch=$version openjdk=21
-cp -r conda/libexec/opensearch/{bin,config,lib} $home
-cp -r conda/libexec/opensearch/modules/{reindex,transport-netty4} $home/modules
+with_java=(micromamba create --yes --quiet --prefix "$work/conda" --channel conda-forge openjdk=21)
+if [ "$name" = opensearch2 ]; then # its archive for tests lacks the module reindex
+    "${with_java[@]}" opensearch=$version
+    mv conda/libexec/opensearch opensearch-$version
+else
+    "${with_java[@]}"
+    mvn --quiet --batch-mode dependency:unpack -DoutputDirectory=. \
+        -Dartifact=org.opensearch.distribution.integ-test-zip:opensearch:$version:zip
+fi
+cp -r opensearch-$version/{bin,config,lib} $home
+cp -r opensearch-$version/modules/{reindex,transport-netty4} $home/modules
 # Version 3 needs the classes of its sandbox, but starts faster without the agent that enforces it.
-find conda/libexec/opensearch -path '*/agent/*bootstrap*.jar' -exec cp {} $home/lib \;
+find opensearch-$version -path '*/agent/*bootstrap*.jar' -exec cp {} $home/lib \;
 
 if [ "$name" = opensearch2 ]; then
     mvn --quiet --batch-mode dependency:unpack -Dartifact=org.opensearch.plugin:opensearch-security:$version.0:zip \
@@ -86,16 +95,18 @@ awk "length < 4000" /tmp/classes >/tmp/short # the JVM cannot read its own longe
 run-java -Xshare:dump -XX:SharedClassListFile=/tmp/short >/dev/null
 rm -r /tmp/* data/* logs/*
 END
-chmod +x root/usr/local/bin/*
+# Unlike sh, bash passes on the variables with dots in their names.
+printf '#!/usr/local/bin/bash\nexec "$@"\n' >$home/opensearch-docker-entrypoint.sh
+chmod +x root/usr/local/bin/* $home/*.sh
 
-cat >Dockerfile <<'END'
+build_image <<'END'
 FROM scratch
 COPY --chown=1000:1000 root /
-ENV PATH=/usr/local/bin:/bin
+ENV JAVA_HOME=/usr/share/opensearch/jdk
 USER 1000
 WORKDIR /usr/share/opensearch
-RUN archive-classes
+RUN --network=none archive-classes
+EXPOSE 9200 9300 9600 9650
+ENTRYPOINT ["./opensearch-docker-entrypoint.sh"]
 CMD ["opensearch"]
 END
-docker build --quiet --network none --tag "$marker" --tag "straybit-store:$name" . >/dev/null
-exit
