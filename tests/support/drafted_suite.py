@@ -4,7 +4,6 @@ import re
 
 from drafting import assert_verdicts, prepare, run_suite, with_images, write_certificates
 
-MOUNT_CERTIFICATES = ("  dns: 127.0.0.1\n", '  dns: 127.0.0.1\n  volumes: ["./tls:/tls:ro"]\n')
 """A change that gives each node the files of `write_certificates`."""
 COPIED = "passed MASKED .* outran the log, and .* got a full copy"
 

@@ -26,9 +26,9 @@ def from_conda(*packages: str) -> Path:
 
     def install(folder: Path) -> None:
         options = ["--yes", "--quiet", "--channel", "conda-forge", "--prefix", str(folder)]
-        _run("micromamba", "create", *options, *packages)
+        fetch_with("micromamba", "create", *options, *packages)
 
-    return _cached("+".join(packages), install)
+    return cached("+".join(packages), install)
 
 
 def from_go(*modules: str) -> Path:
@@ -37,13 +37,13 @@ def from_go(*modules: str) -> Path:
     def install(folder: Path) -> None:
         # `go install` would refuse a module that has `replace` directives.
         folder.mkdir()
-        _run("go", "mod", "init", "server", cwd=folder)
-        _run("go", "get", *modules, cwd=folder)
+        fetch_with("go", "mod", "init", "server", cwd=folder)
+        fetch_with("go", "get", *modules, cwd=folder)
         paths = [module.partition("@")[0] for module in modules]
         # The images are also built without cgo, so that both share Go's cache.
-        _run("go", "build", "-o", ".", *paths, cwd=folder, CGO_ENABLED="0")
+        fetch_with("go", "build", "-o", ".", *paths, cwd=folder, CGO_ENABLED="0")
 
-    return _cached("+".join(modules).replace("/", "-"), install)
+    return cached("+".join(modules).replace("/", "-"), install)
 
 
 def jars_from_maven(*artifacts: str) -> Path:
@@ -55,7 +55,7 @@ def jars_from_maven(*artifacts: str) -> Path:
         (folder / "pom.xml").write_text(_POM.format("".join(dependencies)))
         _maven(folder, "dependency:copy-dependencies")
 
-    return _cached("+".join(artifacts), install)
+    return cached("+".join(artifacts), install)
 
 
 def archive_from_maven(artifact: str) -> Path:
@@ -65,10 +65,10 @@ def archive_from_maven(artifact: str) -> Path:
         folder.mkdir()
         _maven(folder, "dependency:unpack", f"-Dartifact={artifact}")
 
-    return _cached(artifact, install)
+    return cached(artifact, install)
 
 
-def _cached(name: str, install: Callable[[Path], None]) -> Path:
+def cached(name: str, install: Callable[[Path], None]) -> Path:
     """Install a program unless that was done to the end. Several runs may share the cache."""
     cache = Path(os.environ.get("STRAYBIT_CACHE") or Path.home() / ".cache/straybit", "servers")
     cache.mkdir(parents=True, exist_ok=True)
@@ -83,10 +83,11 @@ def _cached(name: str, install: Callable[[Path], None]) -> Path:
 
 
 def _maven(folder: Path, *arguments: str) -> None:
-    _run("mvn", "--quiet", "--batch-mode", *arguments, "-DoutputDirectory=.", cwd=folder)
+    fetch_with("mvn", "--quiet", "--batch-mode", *arguments, "-DoutputDirectory=.", cwd=folder)
 
 
-def _run(name: str, *arguments: str, cwd: Path | None = None, **variables: str) -> None:
+def fetch_with(name: str, *arguments: str, cwd: Path | None = None, **variables: str) -> None:
+    """Run a package manager. The test fails with its output."""
     program = shutil.which(name) or shutil.which(name, path="/usr/local/bin:/usr/local/go/bin")
     if program is None:
         pytest.fail(f"This server is fetched with {name}, which is not on the path. Install it.")

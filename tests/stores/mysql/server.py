@@ -8,7 +8,7 @@ from typing import ClassVar
 import pymysql
 from servers import free_port
 
-from .._contract.programs import _cached, from_conda
+from .._contract.programs import cached, from_conda
 from .._contract.server import HOST, NAMES, KeyServer
 
 COMMON = ["--no-defaults", f"--user={getpass.getuser()}"]
@@ -71,7 +71,7 @@ class Mariadb(_Pair):
 
     def start(self):
         script = Path(__file__).with_name("fetch-mariadb")
-        root = _cached("mariadb-11.8", lambda folder: subprocess.run([script, folder], check=True))
+        root = cached("mariadb-11.8", lambda folder: subprocess.run([script, folder], check=True))
         base = f"--basedir={root}/usr"
         install = [root / "usr/bin/mariadb-install-db", "--no-defaults", base, "--force"]
         install += ["--skip-test-db", "--auth-root-authentication-method=normal"]

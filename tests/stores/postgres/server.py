@@ -8,7 +8,7 @@ import pg8000.native
 from servers import free_port
 
 from .._contract.process import unprivileged
-from .._contract.programs import _run
+from .._contract.programs import fetch_with
 from .._contract.server import HOST, KeyServer
 
 SETTINGS = {
@@ -31,7 +31,7 @@ class Postgres(KeyServer):
         # The cache may be closed to the server's user, and a copy would still read files there.
         prefix = self.folder / "programs"
         options = ["--yes", "--quiet", "--channel=conda-forge", f"--prefix={prefix}"]
-        _run("micromamba", "create", *options, "postgresql=18.6")
+        fetch_with("micromamba", "create", *options, "postgresql=18.6")
         self._programs = prefix / "bin"
         initdb = [self._programs / "initdb", "--auth=trust", "--username=tester", "--no-sync"]
         for command in ([*initdb, "--wal-segsize=1", "a/data"], ["cp", "-a", "a/data", "b"]):
