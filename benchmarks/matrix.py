@@ -81,9 +81,10 @@ def measure(store: str) -> None:
     with new_project() as project:
         draft_suite(project, store, is_running=False)
         run_tests(project, reports / "drafted")
-        (reports / "version.txt").write_text(read_version(project, store))
         replace_tests_with_a_full_disk(project, store)
         run_tests(project, reports / "full-disk")
+        # This creates named volumes, which straybit would take for the user's own.
+        (reports / "version.txt").write_text(read_version(project, store))
 
 
 def main() -> None:
