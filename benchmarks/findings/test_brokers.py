@@ -27,7 +27,7 @@ def test_a_server_of_nats_that_has_lost_its_disk_gets_the_stream_again(project):
 def test_a_node_of_rabbitmq_that_has_lost_its_disk_stores_the_queue_again(project):
     """It finds its peers in its configuration."""
     draft_suite(project, "rabbitmq", is_running=False)
-    assert "replicas: 3" in project.description.read_text()
+    assert "Now that is 3," in project.description.read_text()
     tests = project.tests.read_text().replace("import BitFlip", "import EmptyDisk, BitFlip")
     project.tests.write_text(tests.replace("Kill(node)", 'EmptyDisk("rabbit-3")'))
     expect_verdicts(project, {KILL: "passed"})

@@ -124,7 +124,8 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
 
     `repeated` is the number of those that an earlier check of the run has counted, too.
     `was_outage` means that every write during the faults has failed.
-    `own_data` says how much was checked of the data that straybit has not written.
+    `own_data` says where the data that straybit has not written was not checked.
+    `own_amounts` says how much of it was, by store, and `own_doubts` what that left open.
     `promises` are those about messages.
     `harmed_stores` are those with lost or wrong data, if there were several stores.
     """
@@ -136,6 +137,8 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     was_outage: bool = False
     hot_keys: HotKeyCheck | None = None
     own_data: str = ""
+    own_amounts: dict[str, str] = {}
+    own_doubts: tuple[str, ...] = ()
     promises: tuple[PromiseCheck, ...] = ()
     harmed_stores: tuple[str, ...] = ()
 

@@ -153,6 +153,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     With `can_coordinate`, other stores may elect their leaders in it.
     `data_marker` is a pattern for a path that each of its data folders has, relative to that.
     `databases` has the places that may name the application's database, which the draft prefers.
+    `dataset_remedies` has one for each flaw that a user's dataset can have, such as `is unlogged`.
     `in_config` has the default of each setting that the survey must read in the configuration file.
     `folder_setting` is the option or variable that chooses this folder.
 
@@ -191,6 +192,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     data_marker: str = ""
     folder_setting: str = ""
     databases: tuple[str, ...] = ()
+    dataset_remedies: dict[str, str] = {}
     in_config: dict[str, str] = {}
     failovers: tuple[FailoverMode, ...] = ()
     weaknesses: tuple[Weakness, ...] = ()

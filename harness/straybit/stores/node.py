@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 import socket
 import ssl
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
@@ -13,6 +13,7 @@ from tempfile import NamedTemporaryFile
 from typing import Generic, TypeVar
 
 from straybit.chaos.workload.stores.broker import Topics
+from straybit.stores.own_data.weakest import Copied, without_auto
 from straybit.stores.settings import StoreSettings
 
 S = TypeVar("S", bound=StoreSettings)
@@ -27,6 +28,10 @@ class StoreRun(Generic[S]):
     nodes: list[StoreNode[S]] = field(default_factory=list)
     partitions: set[int] = field(default_factory=set)
     """The parts of a sharded store that have got writes."""
+    stops_all: bool = False
+    """Whether the current trial stops every node, and so tests no failover."""
+    copied: Mapping[str, Copied] = field(default_factory=dict)
+    """The settings that the current topic has from the user's."""
 
     def __post_init__(self) -> None:
         self.topics = Topics(self.name)
@@ -55,6 +60,11 @@ class StoreNode(Generic[S]):
     """The certificate and key of a client, as PEM."""
     execute: Callable[[str, float], str] = _refuse_command
     """Runs a shell command beside the server, with a timeout in seconds. Raises OSError."""
+
+    @property
+    def settings_in_force(self) -> S:
+        """Its settings, with a value for each of the `followers`."""
+        return without_auto(self.settings, self.run.copied, max(1, len(self.run.nodes)))
 
     def open_socket(self, timeout_s: float) -> socket.socket:
         """Return a new connection without TLS. Raises OSError."""

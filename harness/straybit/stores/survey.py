@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from functools import partial
 from typing import Any
 
@@ -14,13 +14,13 @@ from straybit.chaos.history.survey import Dataset, NodeRole, NodeSurvey, StoreSu
 from straybit.chaos.workload.recorder import describe_error
 from straybit.stores.driver import Driver
 from straybit.stores.node import StoreNode
-from straybit.stores.settings import DEFAULT, StoreSettings
+from straybit.stores.settings import AUTO, DEFAULT, StoreSettings
 from straybit.stores.surveyor import MAX_DATASETS
 
 Lend = Callable[[str], AbstractContextManager[Driver[Any, Any]]]
 """Lends the driver of a node."""
 
-_LEFT_TO_SERVER = (DEFAULT, "auto", None)
+_LEFT_TO_SERVER = (DEFAULT, AUTO, None)
 
 
 def survey_store(
@@ -31,13 +31,19 @@ def survey_store(
     answers = LIVE.together([partial(_survey_node, lend, node) for node in present])
     by_node = {node.name: NodeSurvey(unseen={"settings": "it is away"}) for node in nodes}
     by_node.update(zip(present, answers, strict=True))
-    datasets, error = _list_datasets(lend, {node: by_node[node] for node in present})
+    listed, error = _list_datasets(lend, {node: by_node[node] for node in present})
+    settings = nodes[0].settings_in_force
+    datasets = [dataset for dataset in listed if not settings.is_exempt(dataset.name)]
     return StoreSurvey(
         name=name,
         nodes=dict(_with_upstreams(by_node, nodes)),
-        described=_described(nodes[0].settings),
+        described=_described(settings),
+        origins={name: str(one.origin) for name, one in nodes[0].run.copied.items()},
+        checks_own_data=settings.check_own_data,
         datasets=tuple(datasets[:MAX_DATASETS]),
-        has_more_datasets=len(datasets) > MAX_DATASETS,
+        has_more_datasets=len(listed) > MAX_DATASETS,
+        exempt_count=len(listed) - len(datasets),
+        new_dataset=None if listed or error else _ask_for_defaults(lend, present[0]),
         why_no_datasets=error,
     )
 
@@ -112,6 +118,12 @@ def _list_datasets(lend: Lend, answers: Mapping[str, NodeSurvey]) -> tuple[list[
         except Exception as error:  # as above
             problem = describe_error(error)
     return sorted(by_name.values(), key=_strength), problem
+
+
+def _ask_for_defaults(lend: Lend, node: str) -> Dataset | None:
+    with suppress(OSError), lend(node) as driver:
+        return driver.surveyor().new_dataset()
+    return None
 
 
 def _strength(dataset: Dataset) -> tuple[bool, int, str]:

@@ -46,6 +46,10 @@ class Surveyor:
         """Yield the user's, apart from internal, exclusive and self-deleting ones."""
         return ()
 
+    def new_dataset(self) -> Dataset | None:
+        """Return what an application gets that chooses no settings, where it has a choice."""
+        return None
+
 
 class ReplicaSurveyor(Surveyor):
     """For a store in which every node shows every key."""

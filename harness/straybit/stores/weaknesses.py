@@ -77,7 +77,9 @@ def _quote(survey: StoreSurvey, names_by_node: Mapping[str, Iterable[str]]) -> s
     for node, names in names_by_node.items():
         for name in names:
             if name in survey.described:
-                nodes_by_phrase[quote_setting(name, survey.described[name])] = []
+                origin = survey.origins.get(name)
+                place = f"as for {origin}" if origin else "in the description"
+                nodes_by_phrase[f"{quote_setting(name, survey.described[name])} {place}"] = []
             else:
                 nodes_by_phrase[quote_setting(name, survey.nodes[node].settings[name])].append(node)
     return ", and ".join(_with_place(phrase, nodes) for phrase, nodes in nodes_by_phrase.items())
@@ -85,6 +87,6 @@ def _quote(survey: StoreSurvey, names_by_node: Mapping[str, Iterable[str]]) -> s
 
 def _with_place(phrase: str, nodes: list[str]) -> str:
     if not nodes:
-        return f"{phrase} in the description"
+        return phrase
     preposition = "for" if phrase.lower().endswith(" on") else "on"
     return f"{phrase} {preposition} {', '.join(nodes)}"

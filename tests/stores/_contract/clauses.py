@@ -60,6 +60,7 @@ def _about_the_store(
     yield _named(footprint.a_login_writes_nothing)
     yield _named(surveys.a_survey_has_the_roles_and_decides_each_weakness, prepare=writes[0])
     yield _named(surveys.a_survey_lists_the_users_data_and_changes_nothing)
+    yield _named(surveys.a_watch_reads_the_users_data_and_changes_nothing, prepare=writes[0])
     for place in ({}, *server_type.other_places):
         removal = footprint.only_the_data_of_the_run_is_removed
         yield _named(removal, *place, prepares=writes, place=place)

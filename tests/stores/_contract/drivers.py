@@ -9,6 +9,8 @@ from straybit.stores.capabilities import LogDriver
 from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.driver import Driver, FollowerError
 from straybit.stores.node import StoreNode, StoreRun
+from straybit.stores.own_data.contents import MissingDatasetError, Sample
+from straybit.stores.own_data.watch import OwnDataWatch
 from straybit.stores.survey import survey_store
 from straybit.stores.weaknesses import Presence, assess
 
@@ -18,10 +20,13 @@ __all__ = [
     "Kind",
     "LogDriver",
     "Message",
+    "MissingDatasetError",
     "NodeRole",
+    "OwnDataWatch",
     "Presence",
     "RefusedError",
     "RelayedValues",
+    "Sample",
     "StoreNode",
     "StoreRun",
     "UnmetError",

@@ -3,8 +3,20 @@
 import secrets
 from contextlib import closing
 
+import pytest
+from msgspec.structs import replace
+
 from .checks import assert_equal, eventually
-from .drivers import NodeRole, Presence, assess, facts_for, survey_store
+from .drivers import (
+    MissingDatasetError,
+    NodeRole,
+    OwnDataWatch,
+    Presence,
+    Sample,
+    assess,
+    facts_for,
+    survey_store,
+)
 from .run import PrepareWrite, Run
 
 
@@ -28,6 +40,45 @@ def a_survey_lists_the_users_data_and_changes_nothing(run: Run) -> None:
 
     eventually(check)
     assert_equal(run.server.inventory(), before, "a survey must change nothing")
+
+
+def a_watch_reads_the_users_data_and_changes_nothing(run: Run, prepare: PrepareWrite) -> None:
+    """Our own writes are no change of it."""
+    name = f"orders{secrets.token_hex(4)}"
+    run.server.add_users_data(name)
+    before = run.server.inventory()
+    nodes = {node.name: node for node in run.server.nodes}
+    watches = []
+
+    def connect(node: str, _timeout_s: float):
+        return run.connect(nodes[node])
+
+    def check() -> None:
+        changes = watches[-1].compare(away=(), only=None).changes
+        problems = [(one.why_unread, one.errors) for one in changes if one.why_unread or one.errors]
+        assert_equal(problems, [], "each node must answer")
+        assert any(one.kept or one.size for one in changes), f"a watch must see data: {changes}"
+        for one in changes:
+            is_same = one.kept == one.sampled and not (one.shrunk_by or one.rewound_by)
+            assert is_same, f"data at rest must be unchanged: {one}"
+            assert not one.was_written, f"nobody has written {one}"
+            assert not one.divergence, f"the copies must agree: {one}"
+
+    def begin() -> None:
+        options = {"connect": connect, "item_noun": "item", "find_writer": lambda: "a test"}
+        watches.append(OwnDataWatch(survey_of(run), run.shared, **options))
+        check()
+
+    eventually(begin)
+    assert_equal(run.server.inventory(), before, "a watch must change nothing")
+    prepare(run).send(run.connect())
+    check()
+
+    dataset = survey_of(run).datasets[0]
+    if dataset.kind not in ("database", "key space"):
+        absent = replace(dataset, name="absent", path=(*dataset.path[:-1], "absent"))
+        with pytest.raises(MissingDatasetError):
+            run.connect().read_dataset(absent, Sample(10))
 
 
 def a_survey_has_the_roles_and_decides_each_weakness(run: Run, prepare: PrepareWrite) -> None:

@@ -44,6 +44,11 @@ class Container:
         """Return the output of a program in it."""
         return _docker("exec", self._id(), *words)
 
+    def address(self):
+        """Return its IP address."""
+        template = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"
+        return _docker("inspect", f"--format={template}", self._id()).decode().strip()
+
     def published(self, port):
         """Return the address on this machine of one of its ports."""
         return _docker("port", self._id(), str(port)).decode().split()[0]

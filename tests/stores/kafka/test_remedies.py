@@ -19,7 +19,7 @@ def test_the_settings_decide_what_is_lost(project):
     assert re.search("To prevent it: .*`acks=all`", output)
 
     project.edit("acks: 1  #", "acks: all  #")
-    project.edit("flush_messages: default", "flush_messages: 1")
+    project.edit("flush_messages: auto", "flush_messages: 1")
     expect_verdicts(project, {POWER: "passed"})
     (test,) = load_result(project.folder / "report").tests
     assert "are in the copies of a, b, c" in test.data[-1].summary

@@ -15,7 +15,7 @@ def test_a_stream_in_memory_is_told_from_one_in_files(project):
     project.tests.write_text(project.tests.read_text().replace("Kill(node)", 'Kill("nats")'))
     expect_verdicts(project, {KILL: "passed"})
 
-    project.edit("storage: file", "storage: memory")
+    project.edit("storage: auto", "storage: memory")
     output = expect_verdicts(project, {KILL: LOST})
     assert "set `storage: file`" in output
 

@@ -24,8 +24,16 @@ def test_it_sees_the_applications_database(driven):
 
     settings = {"synchronous_commit": "off"}
     assert admin.survey().datasets == (
-        Dataset("table", "shop.public.visits", "is unlogged", settings=settings),
-        Dataset("table", "shop.public.orders", settings=settings),
+        Dataset(
+            "table",
+            "shop.public.visits",
+            "is unlogged",
+            settings=settings,
+            path=("shop", "public", "visits"),
+        ),
+        Dataset(
+            "table", "shop.public.orders", settings=settings, path=("shop", "public", "orders")
+        ),
     )
     assert shop.survey().nodes["a"].settings.items() >= settings.items()
 

@@ -12,10 +12,10 @@ LOST = "failed .*acknowledged message"
 def test_a_classic_queue_keeps_only_persistent_messages(project):
     """Even those do not survive a power failure, as they do in a quorum queue."""
     draft_suite(project, "rabbitmq-alone", is_running=False)
-    project.edit("queue_type: quorum", "queue_type: classic")
+    project.edit("queue_type: auto", "queue_type: classic")
     output = expect_verdicts(project, {KILL: "passed", POWER: LOST})
     assert "`queue_type: quorum`" in output
 
-    project.edit("persistent: true", "persistent: false")
+    project.edit("persistent: auto", "persistent: false")
     output = expect_verdicts(project, {KILL: LOST})
     assert "`persistent: true`" in output

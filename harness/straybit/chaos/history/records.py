@@ -11,6 +11,7 @@ import msgspec
 
 from straybit.chaos.history.full_copy import FullCopy
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
+from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.rot import RotHistory
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.lost_time import LostTime
@@ -324,6 +325,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """What the test has expected of a store that could not be checked for it, and the reason."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
+    own_data: tuple[OwnDataCheck, ...] = ()
+    """One for each store with `check_own_data`."""
     rot: list[RotHistory] = []
     full_copies: list[FullCopy] = []
     """The nodes that `outrun_log` has left behind."""

@@ -6,6 +6,9 @@ from enum import StrEnum
 
 import msgspec
 
+SINGLE_COPY = "has only one copy"
+"""A flaw of a dataset, in the same form as its `volatility`."""
+
 
 class NodeRole(StrEnum):
     """A node's part in the replication of straybit's data."""
@@ -26,6 +29,8 @@ class Dataset(msgspec.Struct, frozen=True, omit_defaults=True):
     """How many nodes keep it, in a store where each dataset chooses that."""
     settings: dict[str, str] = {}
     """Its own settings for durability."""
+    path: tuple[str, ...] = ()
+    """The parts of a `name` that has several, such as a database and a table."""
 
     def __str__(self) -> str:
         return f"the {self.kind} {self.name}"
@@ -53,11 +58,18 @@ class StoreSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     name: str
     nodes: dict[str, NodeSurvey]
     described: dict[str, str] = {}
+    origins: dict[str, str] = {}
+    """For each of those that was `auto`, the user's dataset that it follows, if there is one."""
     only_leaders_write: bool = False
     """Whether each shard has one writer, so that a node which acknowledges a write leads it."""
+    checks_own_data: bool = False
     datasets: tuple[Dataset, ...] = ()
     """The user's data, weakest first."""
     has_more_datasets: bool = False
+    exempt_count: int = 0
+    """How many others the description exempts."""
+    new_dataset: Dataset | None = None
+    """If there are none, what an application gets that chooses no settings. It has no name."""
     why_no_datasets: str = ""
     """The error that has kept some of them from being listed."""
 

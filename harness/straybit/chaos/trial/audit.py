@@ -13,6 +13,7 @@ from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, WRITE_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.own_data_audit import audit_own_data
 from straybit.chaos.workload.capabilities import SurvivorWatcher
 from straybit.chaos.workload.kind_probe import Duty, find_unmet
 from straybit.chaos.workload.protocol import Audit, Owed, Workload
@@ -83,6 +84,7 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
         rounds = await_owed(observer, partial(_read_owed, together, audit), deadlines)
         observer.fetch_log()
         _keep_catching_up(observer, rounds)
+    audit_own_data(observer, audit, deadlines[-1])
 
 
 def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from straybit.chaos.checkers.data.own import OwnDataFindings
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.record import outcome_if_logged
 from straybit.chaos.checkers.table import why_untimed
@@ -98,7 +99,8 @@ def check_recovered(
     """Check that probes have seen the system recover in time, with all its data."""
     history = findings.history
     if findings.has_lost_writes:
-        lines = [findings.data_problems[0], *history.effects, findings.recovery.problems[0]]
+        own = OwnDataFindings(history).harm
+        lines = [findings.data_problems[0], *own, *history.effects, findings.recovery.problems[0]]
         fail(history, "\n".join(dict.fromkeys(lines)))
     verdict = judge_recovery(findings, within_s, steady_s=system.steady_s)
     if verdict.is_doubt:

@@ -260,7 +260,9 @@ class Phases:
         timeout_s = self._timeout_s("recovered") * self._subject.traits.time_scale
         begin_workload: Callable[[], WorkloadStart] = WorkloadStart
         if self._workloads is not None:
-            reservation = self._workloads.reserved(self._options.workload)
+            reservation = self._workloads.reserved(
+                self._options.workload, stopped=self._steps.stopped
+            )
             begin_workload = self._cleanup.enter_context(reservation)
         with waiting_for("a steady cluster before the fault", timeout_s):
             problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)

@@ -60,3 +60,10 @@ class TrialSteps:
     def damages_files(self) -> bool:
         """Whether any fault is bit rot."""
         return any(fault.damage for fault in self.faults)
+
+    @property
+    def stopped(self) -> set[str]:
+        """The nodes that it stops at the same time or in a roll. A timed plan may fail over."""
+        faults = [one for one in self.faults if one.comes_last or one.takes_turns] + self.untimed
+        stops = (fault for fault in faults if fault.halts and not self.damages_files)
+        return {service for fault in stops for service in fault.services}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
@@ -24,7 +24,7 @@ from straybit.chaos.workload.protocol import (
     Workload,
     on_each,
 )
-from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.stores.store import DataWatch, Store
 from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
 
 SEED_TIMEOUT_S = 15.0
@@ -117,6 +117,7 @@ class Workloads:
     def continuing(self, storm: StormLoad) -> Iterator[None]:
         """Let all trials of the block share their workloads, which go on between them."""
         self.check_and_end()
+        self._adapt(())
         self._storm = storm
         try:
             yield
@@ -148,17 +149,27 @@ class Workloads:
             raise UnsupportedError(f"{BY_NAME[name].noun} needs {BY_NAME[name].needs}")
 
     @contextmanager
-    def reserved(self, name: str | None = None) -> Iterator[Callable[[], WorkloadStart]]:
-        """End the current workload for a new trial, and yield what begins the trial's own."""
+    def reserved(
+        self, name: str | None = None, *, stopped: Collection[str] = ()
+    ) -> Iterator[Callable[[], WorkloadStart]]:
+        """End the current workload for a new trial, and yield what begins the trial's own.
+
+        `stopped` are the nodes that this trial stops.
+        """
         if not self._reservation.acquire(blocking=False):
             yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
             return
         try:
             if self._storm is None:
                 self.check_and_end()
+                self._adapt(stopped)
             yield partial(self.begin, name)
         finally:
             self._reservation.release()
+
+    def _adapt(self, stopped: Collection[str]) -> None:
+        for store in () if self._log.active else self.stores_in_use:
+            store.adapt(stopped)
 
     def begin(self, name: str | None = None) -> WorkloadStart:
         """Replace the current workloads by the usual one, and any that has this `name`.
@@ -190,7 +201,11 @@ class Workloads:
                 raise EarlyLossError(str(error)) from None
             return WorkloadStart(why_none=str(error), is_doubt=must_work)
         surveys = (store.survey(self._log.cut_off()) for store in self.stores_in_use)
-        return self._start(workloads, tuple(filter(None, surveys)))
+        return self._start(workloads, tuple(filter(None, surveys)), self._watch_own_data())
+
+    def _watch_own_data(self) -> list[DataWatch]:
+        watches = (store.watch_own_data(self._log.cut_off()) for store in self.stores_in_use)
+        return list(filter(None, watches))
 
     def _review_rooms(self) -> str:
         """Return why some store must not be written. During a fault, the last answers hold."""
@@ -210,6 +225,7 @@ class Workloads:
                 on_each_store(lambda workload: workload.next_round(round_), of_one_type)
         except NotReadyError as error:
             return WorkloadStart(why_none=str(error), is_doubt=True)
+        workloads.data_watches = self._watch_own_data()
         workloads.start()
         return WorkloadStart(workloads)
 
@@ -251,7 +267,7 @@ class Workloads:
             reason = "straybit did not see the fault begin" if self.stores_in_use else ""
             return WorkloadStart(why_none=reason)
         resumed = list(filter(None, (workload.resumed() for workload in earlier)))
-        return self._start(resumed, earlier.surveys)
+        return self._start(resumed, earlier.surveys, earlier.data_watches)
 
     def check_and_end(self) -> None:
         """Like `end`, but raise TrialFailed for harm that no trial has judged."""
@@ -267,7 +283,10 @@ class Workloads:
             workload.stop()
 
     def _start(
-        self, workloads: Sequence[Workload], surveys: tuple[StoreSurvey, ...]
+        self,
+        workloads: Sequence[Workload],
+        surveys: tuple[StoreSurvey, ...],
+        watches: list[DataWatch],
     ) -> WorkloadStart:
         conditions = Conditions(
             must_wait=self._log.selects_messages,
@@ -279,6 +298,7 @@ class Workloads:
         self.current = WorkloadSet(workloads, self.clock, conditions)
         self.current.goes_on = self._storm is not None
         self.current.surveys = surveys
+        self.current.data_watches = watches
         self.current.start()
         return WorkloadStart(self.current)
 

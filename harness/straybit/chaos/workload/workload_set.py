@@ -14,6 +14,7 @@ from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.capabilities import Rusher, ValueWriter
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions, Workload, on_each
+from straybit.chaos.workload.stores.store import DataWatch
 from straybit.chaos.workload.unique_values import UniqueValues
 
 T = TypeVar("T")
@@ -36,6 +37,7 @@ class WorkloadSet:
         self.goes_on = False
         """Whether a storm needs them for another round."""
         self.surveys: tuple[StoreSurvey, ...] = ()
+        self.data_watches: list[DataWatch] = []
 
     def __iter__(self) -> Iterator[Workload]:
         return iter(self._workloads)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from straybit.chaos.checkers.culprits import stores_behind
+from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.keys.harm import Harm, check_keys
@@ -38,7 +39,12 @@ def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
     if Risk.LOST_WRITES in risks:
         old = " (old ones too)" if Risk.LOST_OLD_DATA in risks else ""
         yield _describe_loss(findings) + old
-    elif Risk.LOST_OLD_DATA in risks:
+    own = [
+        one for one in OwnDataFindings(findings.history).proven if one.risk is Risk.LOST_OLD_DATA
+    ]
+    if own:
+        yield f"{name_datasets([harm.dataset for harm in own])} had lost data"
+    elif Risk.LOST_OLD_DATA in risks and Risk.LOST_WRITES not in risks:
         yield f"data that had been stored earlier was missing{_where(findings, Risk.LOST_OLD_DATA)}"
     may_only_lack = findings.rot_harm and not any(rot.has_changed_data for rot in findings.rots)
     if Risk.WRONG_DATA in risks and Risk.SPREAD not in risks and may_only_lack:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterable, Iterator
 
+from straybit.journal.data_checks import DataCheck
 from straybit.quoting import gate
 from straybit.report.console.lines import describe_test
 from straybit.report.console.table import Row, draw_table, row_of
@@ -29,6 +30,7 @@ class RunSummary:
         self._lines: list[str] = []
         self._rows: list[Row] = []
         self._notes: list[str] = []
+        self._checks: list[DataCheck] = []
 
     def add(self, test: ReportedTest, status: str, *, failure: str = "") -> None:
         """Add a test. `failure` is what pytest prints about it."""
@@ -36,8 +38,7 @@ class RunSummary:
         self._lines += lines
         if test.accounts or test.storms:
             self._rows.append(row_of(test, status))
-        own_data = notes_on_own_data([*test.data, *checks_of(test.storms)])
-        self._notes += [gate.quote(f"Note: {note}.") for note in own_data]
+        self._checks += [*test.data, *checks_of(test.storms)]
         self._notes += notes_on_ids("\n".join([failure, *lines]))
 
     def render(self, *, width: int | None, has_colours: bool = False) -> Iterator[str]:
@@ -48,7 +49,8 @@ class RunSummary:
             yield from draw_table(self._rows, width=width or LOG_WIDTH, has_colours=has_colours)
             yield ""
             yield from _wrap([_LEGEND], width)
-        yield from _wrap(dict.fromkeys(self._notes), width)
+        own_data = [gate.quote(f"Note: {note}.") for note in notes_on_own_data(self._checks)]
+        yield from _wrap(dict.fromkeys([*own_data, *self._notes]), width)
 
 
 def _wrap(lines: Iterable[str], width: int | None) -> Iterator[str]:

@@ -31,7 +31,12 @@ def join_lanes(checks: Iterable[DataCheck]) -> list[WriteLane]:
 
 def notes_on_own_data(checks: Iterable[DataCheck]) -> list[str]:
     """Return each of their remarks on the user's data once."""
-    return list(dict.fromkeys(check.own_data for check in checks if check.own_data))
+    amounts: dict[str, str] = {}
+    gaps: list[str] = []
+    for check in checks:
+        amounts |= check.own_amounts
+        gaps += filter(None, [check.own_data, *check.own_doubts])
+    return [*amounts.values(), *dict.fromkeys(gaps)]
 
 
 @dataclass(frozen=True)

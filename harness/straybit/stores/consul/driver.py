@@ -9,12 +9,19 @@ from functools import partial
 from os.path import commonprefix
 from typing import Any, ClassVar, Literal
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.stores.capabilities import LogDriver
+from straybit.stores.consul.contents import read_keys
 from straybit.stores.consul.survey import ConsulSurveyor
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.http import HttpDriver, StatusError
 from straybit.stores.keys import ABSENT_KEY, ranges_of
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
 from straybit.stores.settings import DEFAULT, StoreSettings
 
 _CHUNK_BYTES = 65_536
@@ -34,10 +41,11 @@ class ConsulSettings(StoreSettings, frozen=True, kw_only=True):
     durability: ClassVar[Mapping[str, str]] = {"consistency": "or consistent, stale"}
 
 
-class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
+class ConsulDriver(HttpDriver[ConsulSettings], LogDriver, DatasetReader):
     """Each server takes writes, and passes them on to the leader."""
 
     settings_type = ConsulSettings
+    item_noun = "key"
     refusals: ClassVar[Mapping[int, type[RefusedError]]] = {403: LoginError, 413: RefusedError}
 
     @property
@@ -93,6 +101,10 @@ class ConsulDriver(HttpDriver[ConsulSettings], LogDriver):
         """See LeaderQuery."""
         if self._statistics().get("leader") != "true":
             raise FollowerError
+
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        return read_keys(partial(self._ask, "GET"), sample)
 
     def surveyor(self) -> ConsulSurveyor:
         """See Driver."""

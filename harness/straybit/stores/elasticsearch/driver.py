@@ -14,11 +14,13 @@ from functools import partial
 from http.client import HTTPConnection
 from typing import Any, ClassVar, NamedTuple
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.keys import RelayedValues
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.stores.capabilities import Flusher, LateSaver
 from straybit.stores.driver import FollowerError, LoginError, before_sending
+from straybit.stores.elasticsearch.contents import read_index
 from straybit.stores.elasticsearch.room import find_aliases, find_flood_stage
 from straybit.stores.elasticsearch.settings import (
     ElasticsearchSettings,
@@ -29,6 +31,11 @@ from straybit.stores.elasticsearch.survey import ElasticsearchSurveyor
 from straybit.stores.http import HttpDriver, StatusError
 from straybit.stores.keys import batches_of
 from straybit.stores.listeners import Listener
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
 
 _NO_INDEX = "index_not_found_exception"
 _DENIED = (403, "security_exception")
@@ -78,16 +85,17 @@ class _ClusterState(NamedTuple):
     copies: list[_Copy]
 
 
-class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver):
+class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver, DatasetReader):
     """Uses only the requests that both stores have."""
 
     settings_type = ElasticsearchSettings
+    item_noun = "document"
     refusals: ClassVar[Mapping[int, type[RefusedError]]] = {401: LoginError, 413: RefusedError}
 
     _has_index = False
     _version: tuple[int, ...] = ()
-    _settled_state = ""
-    """The state of the cluster in which the index last had the right settings."""
+    _settled_state = "", False
+    """The state of the cluster, and the kind of trial, for which the index has its settings."""
 
     def _open(self) -> HTTPConnection:
         self._has_index = False
@@ -195,8 +203,12 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver)
         nodes = self._ask("GET", "_nodes/_all/process").get("nodes", {})
         self._require_count(len(nodes))
         data_nodes = sum(not _DATA_ROLES.isdisjoint(node["roles"]) for node in nodes.values())
-        users = users_settings(lambda path: self._ask("GET", path), indices)
-        return self.settings.for_index(users, data_nodes)
+        settings = self.settings
+        counted = {name: index for name, index in indices.items() if not settings.is_exempt(name)}
+        users = users_settings(lambda path: self._ask("GET", path), counted)
+        # An older description keeps its verdicts, including a failover that fails for one copy.
+        may_fail_over = settings.check_own_data and not self.run.stops_all
+        return settings.for_index(users, data_nodes, may_fail_over=may_fail_over)
 
     def _update_index(self) -> None:
         """Follow the user's settings. A job or the application may install them at any time."""
@@ -284,6 +296,10 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver)
         if not state.master or self._own_id() not in leaders:
             raise FollowerError
 
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        return read_index(self._ask, dataset, sample, node_id=self._own_id())
+
     def surveyor(self) -> ElasticsearchSurveyor:
         """See Driver."""
         return ElasticsearchSurveyor(partial(self._ask, "GET"), self._indices, self.run.name)
@@ -292,9 +308,9 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver)
         """See Driver. The user's indices may be yellow, which is usual on a single node."""
         state = self._state()
         self._require_peers(state)
-        if state.copies and state.uuid != self._settled_state:
+        if state.copies and (state.uuid, self.run.stops_all) != self._settled_state:
             self._update_index()
-            self._settled_state = state.uuid
+            self._settled_state = state.uuid, self.run.stops_all
             state = self._state()
         if inactive := [copy for copy in state.copies if not copy.is_active]:
             share = f"{len(inactive)} of {len(state.copies)} copies of straybit's index"

@@ -44,14 +44,17 @@ class ElasticsearchSettings(StoreSettings, frozen=True, kw_only=True):
         administrator = "admin" if self.kind == "opensearch" else "elastic"
         return f"{self.user or administrator}:{self.password}"
 
-    def for_index(self, users: Iterable[IndexSettings], data_nodes: int) -> IndexSettings:
+    def for_index(
+        self, users: Iterable[IndexSettings], data_nodes: int, *, may_fail_over: bool = False
+    ) -> IndexSettings:
         """Return the settings of straybit's index. `users` is read only if one is `auto`."""
         durability, replicas = self.translog_durability, self.replicas
         users = list(users) if "auto" in (durability, replicas) else []
         if durability == "auto":
             durability = "async" if any(map(_is_async, users)) else "request"
         if replicas == "auto":
-            replicas = 0 if any(map(_has_no_replica, users)) else max(data_nodes - 1, 0)
+            is_single = any(map(_has_no_replica, users)) and not may_fail_over
+            replicas = 0 if is_single else max(data_nodes - 1, 0)
         return {DURABILITY: durability, REPLICAS: str(replicas)}
 
 

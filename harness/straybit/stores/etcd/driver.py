@@ -10,13 +10,20 @@ from contextlib import suppress
 from http.client import HTTPConnection
 from typing import Any, ClassVar, Literal
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.stores.capabilities import LogDriver
 from straybit.stores.driver import FollowerError, LoginError
+from straybit.stores.etcd.contents import read_keys
 from straybit.stores.etcd.survey import EtcdSurveyor
 from straybit.stores.http import HttpDriver, HttpReply, StatusError, exchange
 from straybit.stores.keys import ABSENT_KEY, BATCH, ranges_of
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
 from straybit.stores.settings import StoreSettings
 
 TOKEN_LIFETIME_S = 60.0
@@ -41,10 +48,11 @@ class EtcdSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
+class EtcdDriver(HttpDriver[EtcdSettings], LogDriver, DatasetReader):
     """Each member takes writes, and passes them on to the leader."""
 
     settings_type = EtcdSettings
+    item_noun = "key"
     # etcd has no other reason to find our requests invalid. At its quota, it fails a stored put.
     refusals: ClassVar[Mapping[int, type[RefusedError]]] = dict.fromkeys(
         [400, 401, 403], LoginError
@@ -129,6 +137,10 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver):
         status = self.ask("/v3/maintenance/status", {})
         if status.get("leader") != status["header"]["member_id"]:
             raise FollowerError
+
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        return read_keys(self.ask, sample)
 
     def surveyor(self) -> EtcdSurveyor:
         """See Driver."""

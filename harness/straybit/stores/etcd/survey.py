@@ -14,7 +14,7 @@ from straybit.stores.surveyor import (
     Setting,
 )
 
-_OTHER_KEYS = (("\0", OWN_PREFIX), (f"{OWN_PREFIX}~", "\0"))
+OTHER_KEYS = (("\0", OWN_PREFIX), (f"{OWN_PREFIX}~", "\0"))
 """The ranges before and after straybit's keys. As an end, the byte 0 means the last key."""
 
 
@@ -37,7 +37,7 @@ class EtcdSurveyor(ReplicaSurveyor):
 
     def datasets(self) -> Iterator[Dataset]:
         """See Surveyor."""
-        for bounds in _OTHER_KEYS:
+        for bounds in OTHER_KEYS:
             first, end = (b64encode(bound.encode()).decode() for bound in bounds)
             request = {"key": first, "range_end": end, "count_only": True, "serializable": True}
             if self.ask("/v3/kv/range", request).get("count"):

@@ -14,7 +14,14 @@ from contextlib import closing, suppress
 from functools import partial
 from typing import Self
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.broker import LogReader
+from straybit.stores.kafka.contents import read_topic
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
 
 # On Python 3.11 and 3.12, the library loads each of its schemas with a deprecated function.
 with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
@@ -51,10 +58,11 @@ _ALL_REPLICAS = -1
 _TOPIC_PREFIX = "straybit_"
 
 
-class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
+class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader, DatasetReader):
     """Each topic has one partition, whose leader takes the messages."""
 
     settings_type = KafkaSettings
+    item_noun = "message"
     only_leaders_write = True
     kinds = LOG_KINDS
     server_errors = (ServerError, errors.BrokerResponseError)
@@ -162,9 +170,15 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
         if self._leader_of(topic) != self._own_id:
             raise FollowerError
 
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        self.require_login()
+        with self._request() as channel:
+            return read_topic(channel, dataset, sample, broker_id=self._own_id)
+
     def surveyor(self) -> KafkaSurveyor:
         """See Driver."""
-        return KafkaSurveyor(self._request, self.run.topics.current)
+        return KafkaSurveyor(self._request, self.run.topics.current, lambda: self._own_id)
 
     def require_health(self) -> None:
         """See Driver. A replica of the test's topic must also be in sync."""
@@ -189,8 +203,8 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader):
 
     def create_topic(self, topic: str) -> None:
         """See BrokerConnection. It also waits for the leader and the group's coordinator."""
-        settings = self.settings.for_nodes(len(self.run.nodes))
-        assert settings.replication_factor is not None
+        settings = self.node.settings_in_force
+        assert isinstance(settings.replication_factor, int)
         create = partial(
             requests.create_topic,
             copies=settings.replication_factor,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kafka import errors
 from kafka.protocol.admin import (
@@ -59,10 +59,36 @@ def describe_cluster(channel: Channel, topic: str | None = None) -> ClusterView:
         with suppress(errors.UnknownTopicOrPartitionError):
             _check(entry.error_code)
             (partition,) = entry.partitions
-            leader = partition.leader_id if partition.leader_id >= 0 else None
-            placement = Placement(leader, partition.replica_nodes, partition.isr_nodes)
+            placement = _placement_of(partition)
     hosts = {broker.node_id: broker.host for broker in response.brokers}
     return ClusterView(response.cluster_id, hosts, placement)
+
+
+def describe_partitions(channel: Channel, topic: str) -> dict[int, Placement]:
+    """Return those of any topic, or none if it does not exist."""
+    topics = [MetadataRequest.MetadataRequestTopic(name=topic)]
+    request = MetadataRequest(version=7, topics=topics, allow_auto_topic_creation=False)
+    (entry,) = channel.ask(request).topics
+    with suppress(errors.UnknownTopicOrPartitionError):
+        _check(entry.error_code)
+    return {one.partition_index: _placement_of(one) for one in entry.partitions}
+
+
+def _placement_of(partition: Any) -> Placement:  # noqa: ANN401 - the library has no types
+    leader = partition.leader_id if partition.leader_id >= 0 else None
+    return Placement(leader, partition.replica_nodes, partition.isr_nodes)
+
+
+def default_copies(channel: Channel, broker_id: int) -> int:
+    """Return the replication factor of a topic that chooses none."""
+    resource = DescribeConfigsRequest.DescribeConfigsResource(
+        resource_type=_BROKER_RESOURCE,
+        resource_name=str(broker_id),
+        configuration_keys=["default.replication.factor"],
+    )
+    (result,) = channel.ask(DescribeConfigsRequest(version=2, resources=[resource])).results
+    _check(result.error_code)
+    return int(result.configs[0].value)
 
 
 def find_own_id(channel: Channel, ids: Collection[int]) -> int | None:
@@ -140,12 +166,19 @@ def produce(channel: Channel, topic: str, *, batch: bytes, acks: int, timeout_ms
     return int(result.base_offset)
 
 
-def fetch(channel: Channel, topic: str, *, offset: int) -> tuple[bytes, int]:
+def fetch(
+    channel: Channel,
+    topic: str,
+    *,
+    offset: int,
+    partition: int = PARTITION,
+    max_bytes: int = PAGE_BYTES,
+) -> tuple[bytes, int]:
     """Return batches and the high watermark. A follower answers from its own copy (KIP-392)."""
-    partition = FetchRequest.FetchTopic.FetchPartition(
-        partition=PARTITION, fetch_offset=offset, partition_max_bytes=PAGE_BYTES
+    wanted = FetchRequest.FetchTopic.FetchPartition(
+        partition=partition, fetch_offset=offset, partition_max_bytes=max_bytes
     )
-    entry = FetchRequest.FetchTopic(topic=topic, partitions=[partition])
+    entry = FetchRequest.FetchTopic(topic=topic, partitions=[wanted])
     response = channel.ask(FetchRequest(version=11, replica_id=_CONSUMER, topics=[entry]))
     _check(response.error_code)
     if not response.responses:
@@ -155,9 +188,11 @@ def fetch(channel: Channel, topic: str, *, offset: int) -> tuple[bytes, int]:
     return bytes(result.records or b""), result.high_watermark
 
 
-def first_offset(channel: Channel, topic: str) -> int:
+def first_offset(channel: Channel, topic: str, *, partition: int = PARTITION) -> int:
     """Return where the copy of any replica begins."""
-    return _list_offset(channel, topic, timestamp=_EARLIEST, replica_id=_ANY_REPLICA)
+    return _list_offset(
+        channel, topic, timestamp=_EARLIEST, replica_id=_ANY_REPLICA, partition=partition
+    )
 
 
 def end_offset(channel: Channel, topic: str) -> int:
@@ -165,11 +200,13 @@ def end_offset(channel: Channel, topic: str) -> int:
     return _list_offset(channel, topic, timestamp=_LATEST, replica_id=_CONSUMER)
 
 
-def _list_offset(channel: Channel, topic: str, *, timestamp: int, replica_id: int) -> int:
-    partition = ListOffsetsRequest.ListOffsetsTopic.ListOffsetsPartition(
-        partition_index=PARTITION, timestamp=timestamp
+def _list_offset(
+    channel: Channel, topic: str, *, timestamp: int, replica_id: int, partition: int = PARTITION
+) -> int:
+    wanted = ListOffsetsRequest.ListOffsetsTopic.ListOffsetsPartition(
+        partition_index=partition, timestamp=timestamp
     )
-    entry = ListOffsetsRequest.ListOffsetsTopic(name=topic, partitions=[partition])
+    entry = ListOffsetsRequest.ListOffsetsTopic(name=topic, partitions=[wanted])
     request = ListOffsetsRequest(version=4, replica_id=replica_id, topics=[entry])
     (result,) = channel.ask(request).topics[0].partitions
     _check(result.error_code)

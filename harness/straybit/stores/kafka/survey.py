@@ -28,6 +28,7 @@ class KafkaSurveyor(Surveyor):
 
     request: Callable[[], AbstractContextManager[Channel]]
     own_topic: str | None
+    own_id: Callable[[], int]
 
     def settings(self) -> Iterator[Setting]:
         """See Surveyor."""
@@ -42,6 +43,11 @@ class KafkaSurveyor(Surveyor):
         weakest = sorted(topics, key=copies.__getitem__)[: MAX_DATASETS + 1]
         for name, settings in self._settings_of(weakest).items():
             yield Dataset("topic", name, copies=copies[name], settings=settings)
+
+    def new_dataset(self) -> Dataset:
+        """See Surveyor."""
+        with self.request() as channel:
+            return Dataset("topic", "", copies=requests.default_copies(channel, self.own_id()))
 
     def _settings_of(self, topics: Sequence[str]) -> dict[str, dict[str, str]]:
         with self.request() as channel:

@@ -10,12 +10,19 @@ import pymongo
 from pymongo import collection, errors
 from pymongo.read_concern import ReadConcern
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.stores.capabilities import CandidacyQuery, Flusher
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
 from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.listeners import Listener
+from straybit.stores.mongodb.contents import read_collection
 from straybit.stores.mongodb.survey import MongodbSurveyor
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 
 _Document = dict[str, Any]
@@ -65,10 +72,11 @@ class MongodbSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class MongodbDriver(KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery):
+class MongodbDriver(KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery, DatasetReader):
     """Each client talks to one member, and so needs none of the names that the members announce."""
 
     settings_type = MongodbSettings
+    item_noun = "document"
     only_leaders_write = True
     server_errors = (errors.OperationFailure, errors.NotPrimaryError)
     _has_collection = False
@@ -245,6 +253,11 @@ class MongodbDriver(KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery
     def flush(self) -> None:
         """See Flusher. A member waits 15 s before it shuts down, so it is killed before that."""
         self._admin("fsync")
+
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        with self._request() as client:
+            return read_collection(client, dataset, sample)
 
     def surveyor(self) -> MongodbSurveyor:
         """See Driver."""

@@ -59,6 +59,6 @@ class MongodbSurveyor(ReplicaSurveyor):
                 names = client[database].list_collection_names(filter={"type": "collection"})
             for name in names:
                 if not name.startswith((OWN_PREFIX, "system.")):
-                    yield Dataset("collection", f"{database}.{name}")
+                    yield Dataset("collection", f"{database}.{name}", path=(database, name))
         if len(databases) > MAX_DATABASES:
             raise OSError(f"only the first {MAX_DATABASES} databases were opened")

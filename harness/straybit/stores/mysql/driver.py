@@ -8,10 +8,17 @@ from typing import Any, ClassVar, Literal
 
 import pymysql
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
+from straybit.stores.mysql.contents import read_table
 from straybit.stores.mysql.survey import MysqlSurveyor
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
 
@@ -62,7 +69,7 @@ class MysqlSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
+class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"], DatasetReader):
     """A replica would take the writes of root, and never pass them on, so it is sent none.
 
     Filters of replication judge a row by its table, but a statement by the session's database.
@@ -71,6 +78,7 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
     """
 
     settings_type = MysqlSettings
+    item_noun = "row"
     only_leaders_write = True
     on_conflict = "ON DUPLICATE KEY UPDATE value = VALUES(value)"
     _uses_database = False
@@ -195,6 +203,10 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
         if most_per_user > 0:
             ((own,),) = self.ask(_OWN_CONNECTIONS).rows
             yield Limit("max_user_connections", most_per_user, own, Unit.CONNECTIONS)
+
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        return read_table(self._records, dataset, sample)
 
     def surveyor(self) -> MysqlSurveyor:
         """See Driver."""

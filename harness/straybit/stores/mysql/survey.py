@@ -22,10 +22,10 @@ SHOW GLOBAL VARIABLES
 WHERE variable_name IN ('innodb_flush_log_at_trx_commit', 'log_bin', 'sync_binlog')
 """
 _TABLES = f"""
-SELECT concat(table_schema, '.', table_name) AS name, engine AS kind FROM information_schema.tables
+SELECT table_schema AS db, table_name AS name, engine AS kind FROM information_schema.tables
 WHERE engine IS NOT NULL AND table_type <> 'SEQUENCE' AND locate('{OWN_PREFIX}', table_name) <> 1
     AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
-ORDER BY engine <> 'MEMORY', 1 LIMIT {MAX_DATASETS + 1}
+ORDER BY engine <> 'MEMORY', 1, 2 LIMIT {MAX_DATASETS + 1}
 """
 _FILTER = re.compile("(Replicate|Binlog)_(Wild_)?(Do|Ignore)_(DB|Table)")
 
@@ -70,7 +70,8 @@ class MysqlSurveyor(ReplicaSurveyor):
         """See Surveyor. A user sees only the tables on which it has some right."""
         for table in self.records(_TABLES):
             volatility = "is in memory" if table["kind"] == "MEMORY" else ""
-            yield Dataset("table", table["name"], volatility, settings={"engine": table["kind"]})
+            path, settings = (table["db"], table["name"]), {"engine": table["kind"]}
+            yield Dataset("table", ".".join(path), volatility, settings=settings, path=path)
 
 
 def _about_source(link: _Record, name: str) -> str:

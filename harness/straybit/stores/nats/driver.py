@@ -16,6 +16,7 @@ from nats.errors import Error
 from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.broker import (
     LOG_KINDS,
     POLL_S,
@@ -27,14 +28,20 @@ from straybit.chaos.workload.stores.broker import (
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.stores.broker import MAX_COPIES, BrokerDriver
-from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError
+from straybit.stores.driver import FollowerError, LoginError, ServerError, UnsupportedServerError
 from straybit.stores.listeners import Listener
 from straybit.stores.nats import room as nats_room
+from straybit.stores.nats.contents import read_stream
 from straybit.stores.nats.copy import read_copy
 from straybit.stores.nats.pull import Puller, message_in
 from straybit.stores.nats.survey import NatsSurveyor
 from straybit.stores.node import StoreRun
-from straybit.stores.settings import Count, StoreSettings
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
+from straybit.stores.settings import Choice, Count, StoreSettings
 
 T = TypeVar("T")
 
@@ -47,7 +54,9 @@ CLOSE_TIMEOUT_S = 0.5
 AMPLE_ROOM = 10
 """A server with room for this many times `max_megabytes` counts as having no limit."""
 
-_capacities: WeakKeyDictionary[StoreRun[Any], int | None] = WeakKeyDictionary()
+_capacities: WeakKeyDictionary[StoreRun[Any], dict[tuple[str, int], int | None]] = (
+    WeakKeyDictionary()
+)
 """What the servers let the account store. Finding that out takes a stream, so it is done once."""
 _capacities_lock = threading.Lock()
 
@@ -58,26 +67,34 @@ class NatsSettings(StoreSettings, frozen=True, kw_only=True):
     user: str = ""
     password: str = ""
     token: str = ""
-    storage: Literal["file", "memory"] = "file"
-    replicas: Count | None = None
+    storage: Literal["file", "memory", "auto"] = "file"
+    replicas: Count | Literal["auto"] | None = None
 
     default_port = 4222
     durability: ClassVar[Mapping[str, str]] = {
-        "storage": "or memory",
-        "replicas": "or 1 to 5, as in your streams",
+        "storage": "or file, memory",
+        "replicas": "or 1 to 5",
     }
+    followers = ("storage", "replicas")
+
+    def copy_from(self, dataset: Dataset) -> dict[str, Choice]:
+        """See StoreSettings."""
+        storage = Choice("memory", 0) if dataset.volatility else Choice("file", 1)
+        copies = dataset.copies or 1
+        return {"storage": storage, "replicas": Choice(copies, copies)}
 
     def for_nodes(self, count: int) -> Self:
         """See StoreSettings."""
         return msgspec.structs.replace(self, replicas=self.replicas or min(count, MAX_COPIES))
 
 
-class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
+class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader, DatasetReader):
     """Each server takes messages. A connection has an event loop, which runs during its calls."""
 
     settings_type = NatsSettings
+    item_noun = "message"
     kinds = LOG_KINDS
-    server_errors = (APIError,)
+    server_errors = (APIError, ServerError)
     max_idle_s = 30.0  # it answers no ping meanwhile
 
     def _open(self) -> JetStreamContext:
@@ -158,12 +175,19 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
         self._ask(lambda jetstream: jetstream.add_stream(stream))
         self._ask(lambda jetstream: jetstream.add_consumer(topic, consumer))
 
+    @property
+    def _layout(self) -> tuple[str, int]:
+        """The storage and the replicas of the current stream."""
+        settings = self.node.settings_in_force
+        return settings.storage, int(settings.replicas or 1)
+
     def _stream_of(self, topic: str) -> api.StreamConfig:
+        storage, replicas = self._layout
         return api.StreamConfig(
             name=topic,
             subjects=[topic],
-            storage=api.StorageType(self.settings.storage),
-            num_replicas=self.settings.replicas,
+            storage=api.StorageType(storage),
+            num_replicas=replicas,
         )
 
     def remove_data(self) -> None:
@@ -248,7 +272,7 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
 
     def find_limits(self) -> Iterator[Limit]:
         """See Driver. The servers have reserved the room of an account that has a limit."""
-        storage, replicas = self.settings.storage, self.settings.replicas or 1
+        storage, replicas = self._layout
         usage = self._ask(
             lambda _: nats_room.read_usage(self._nats, replicas=replicas, timeout_s=self.timeout_s)
         )
@@ -257,9 +281,10 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
             return
         used = usage["memory" if storage == "memory" else "storage"]
         with _capacities_lock:
-            if self.run not in _capacities:
-                _capacities[self.run] = self._measure_capacity(used)
-        if (capacity := _capacities[self.run]) is not None:
+            capacities = _capacities.setdefault(self.run, {})
+            if (storage, replicas) not in capacities:
+                capacities[storage, replicas] = self._measure_capacity(used)
+        if (capacity := capacities[storage, replicas]) is not None:
             yield Limit(f"max_{storage}_store", capacity, used)
 
     def _measure_capacity(self, used: int) -> int | None:
@@ -273,7 +298,7 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
 
     def keeps_data_in_memory(self) -> bool:
         """See Driver."""
-        return self.settings.storage == "memory"
+        return self.node.settings_in_force.storage == "memory"
 
     # -- the node ----------------------------------------------------------------------------------
 
@@ -294,6 +319,11 @@ class NatsDriver(BrokerDriver[NatsSettings, JetStreamContext], LogReader):
         """See BrokerDriver."""
         if self._group_of(topic).leader != self._server["server_name"]:
             raise FollowerError
+
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        server = self._greeting()["server_name"]
+        return self._ask(lambda jetstream: read_stream(jetstream, dataset, sample, server=server))
 
     def surveyor(self) -> NatsSurveyor:
         """See Driver."""

@@ -38,3 +38,7 @@ class NatsSurveyor(Surveyor):
                 if config.name and not config.name.startswith((OWN_PREFIX, "$")):
                     volatility = "is in memory" if config.storage == api.StorageType.MEMORY else ""
                     yield Dataset("stream", config.name, volatility, config.num_replicas)
+
+    def new_dataset(self) -> Dataset:
+        """See Surveyor. No setting of the server changes this."""
+        return Dataset("stream", "", copies=1)

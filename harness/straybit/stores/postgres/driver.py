@@ -11,22 +11,35 @@ import msgspec
 import pg8000.native
 from pg8000.exceptions import DatabaseError
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.chaos.workload.stores.replication import EndlessLogError
 from straybit.stores.capabilities import LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.listeners import Listener
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    MissingDatasetError,
+    Parts,
+    Sample,
+)
 from straybit.stores.postgres import patroni
+from straybit.stores.postgres.contents import read_table
 from straybit.stores.postgres.survey import PostgresSurveyor
 from straybit.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.stores.sql import NoTableError, SqlDriver, SqlResult
+
+
+class _NoDatabaseError(LoginError):
+    """The database does not exist."""
+
 
 _REFUSALS: dict[str, type[RefusedError]] = {
     "23505": UnmetError,  # a duplicate key
     "25006": FollowerError,  # a read-only transaction
     "28": LoginError,
-    "3D000": LoginError,  # no such database
+    "3D000": _NoDatabaseError,
     "40001": RefusedError,  # a serialization failure
     "40P01": RefusedError,  # a deadlock
     "42501": LoginError,  # no permission
@@ -111,10 +124,13 @@ class PostgresSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogDriver):
+class PostgresDriver(
+    SqlDriver[PostgresSettings, pg8000.native.Connection], LogDriver, DatasetReader
+):
     """A standby answers reads, and refuses writes."""
 
     settings_type = PostgresSettings
+    item_noun = "row"
     only_leaders_write = True
     server_errors = (DatabaseError,)
     on_conflict = "ON CONFLICT (name) DO UPDATE SET value = excluded.value"
@@ -174,6 +190,16 @@ class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection], LogD
         """See LeaderQuery."""
         if self._is_standby():
             raise FollowerError
+
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader. The session moves to the table's database."""
+        if (database := dataset.path[0]) != self.settings.database:
+            self._disconnect()
+            self.settings = msgspec.structs.replace(self.settings, database=database)
+        try:
+            return read_table(self.ask, dataset, sample)
+        except _NoDatabaseError:
+            raise MissingDatasetError from None
 
     def surveyor(self) -> PostgresSurveyor:
         """See Driver."""

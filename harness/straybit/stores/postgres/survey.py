@@ -83,4 +83,5 @@ class PostgresSurveyor(ReplicaSurveyor):
                 f"{database}.{schema}.{table}",
                 volatility="is unlogged" if is_unlogged else "",
                 settings={"synchronous_commit": commit},
+                path=(database, schema, table),
             )

@@ -9,12 +9,19 @@ from typing import Annotated, ClassVar, Literal, Self
 import msgspec
 from pika import spec
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.broker import POLL_S, QUEUE_KINDS, Message
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.chaos.workload.stores.limits import Limit
 from straybit.stores.broker import MAX_COPIES, BrokerDriver
-from straybit.stores.driver import FollowerError, LoginError
+from straybit.stores.driver import FollowerError, LoginError, ServerError
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
 from straybit.stores.rabbitmq.channel import Channel, ClosedError
+from straybit.stores.rabbitmq.contents import QueueDepths
 from straybit.stores.rabbitmq.status import (
     QueueStatus,
     evaluate_json,
@@ -24,7 +31,7 @@ from straybit.stores.rabbitmq.status import (
     save_queue_names,
 )
 from straybit.stores.rabbitmq.survey import RabbitSurveyor
-from straybit.stores.settings import StoreSettings
+from straybit.stores.settings import Choice, StoreSettings
 
 PREFETCH = 50
 """How many messages a consumer may hold. The others stay where a fault can reach them."""
@@ -46,17 +53,29 @@ class RabbitSettings(StoreSettings, frozen=True, kw_only=True):
     user: str = ""
     password: str = ""
     vhost: str = "/"
-    queue_type: Literal["quorum", "classic"] = "quorum"
-    persistent: bool = True
-    replicas: Annotated[int, msgspec.Meta(ge=1)] | None = None
+    queue_type: Literal["quorum", "classic", "auto"] = "quorum"
+    persistent: Literal["auto"] | bool = True
+    replicas: Annotated[int, msgspec.Meta(ge=1)] | Literal["auto"] | None = None
 
     default_port = 5672
     login_names = ("user", "password", "vhost")
     durability: ClassVar[Mapping[str, str]] = {
-        "queue_type": "or classic, which has one copy, and is what applications get by default",
-        "persistent": "or false, with which a classic queue drops its messages at a restart",
-        "replicas": "the copies of a quorum queue",
+        "queue_type": "or quorum, or classic, which has one copy",
+        "persistent": "or true, or false, with which a restart empties a classic queue",
+        "replicas": "or the number of copies of a quorum queue",
     }
+    followers = ("queue_type", "persistent", "replicas")
+
+    def copy_from(self, dataset: Dataset) -> dict[str, Choice]:
+        """See StoreSettings. It cannot be a stream, or get the mirrors of the user's policy."""
+        kind, copies = dataset.settings["queue_type"], dataset.copies or 1
+        is_persistent = not dataset.volatility
+        choices = {"persistent": Choice(is_persistent, is_persistent)}
+        if kind == "quorum":
+            return choices | {"queue_type": Choice(kind, 1), "replicas": Choice(copies, copies)}
+        if kind == "classic" and copies == 1:
+            return choices | {"queue_type": Choice(kind, 0)}
+        return {}
 
     def for_nodes(self, count: int) -> Self:
         """See StoreSettings."""
@@ -67,12 +86,14 @@ class RabbitSettings(StoreSettings, frozen=True, kw_only=True):
         return TLS_PORT if self.tls and not self.port else super().port_of(service)
 
 
-class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
+class RabbitDriver(BrokerDriver[RabbitSettings, Channel], DatasetReader):
     """Each node serves every queue, and passes the requests on to its leader."""
 
     settings_type = RabbitSettings
+    item_noun = "message"
     kinds = QUEUE_KINDS
 
+    _depths: QueueDepths | None = None
     _is_consumer = False
     _subscription = ""
     _last_tag: int | None = None
@@ -113,19 +134,20 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
 
     def create_topic(self, topic: str) -> None:
         """See BrokerConnection."""
+        settings = self.node.settings_in_force
         arguments: dict[str, object] = {
-            "x-queue-type": self.settings.queue_type,
+            "x-queue-type": settings.queue_type,
             # These override a policy, which would send dropped messages to the user's queues.
             "x-dead-letter-exchange": "",
             "x-dead-letter-routing-key": f"{topic}_nowhere",
         }
-        if self.settings.queue_type == "quorum":
-            arguments["x-quorum-initial-group-size"] = self.settings.replicas or MAX_COPIES
+        if settings.queue_type == "quorum":
+            arguments["x-quorum-initial-group-size"] = settings.replicas
             arguments["x-delivery-limit"] = DELIVERY_LIMIT
         request = spec.Queue.Declare(queue=topic, durable=True, arguments=arguments)
         with self._request() as channel:
             channel.call(request, spec.Queue.DeclareOk)
-        if self.settings.queue_type == "quorum":
+        if settings.queue_type == "quorum":
             save_queue_names(self.node)
 
     def remove_topic(self, topic: str) -> None:
@@ -136,7 +158,9 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
     def send(self, topic: str, values: Sequence[bytes]) -> list[None]:
         """See BrokerConnection."""
         with self._request() as channel:
-            channel.publish(topic, values, is_persistent=self.settings.persistent)
+            channel.publish(
+                topic, values, is_persistent=bool(self.node.settings_in_force.persistent)
+            )
         return [None] * len(values)
 
     def receive(self, topic: str) -> list[Message]:
@@ -175,9 +199,18 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel]):
         with self._request() as channel:
             _set_prefetch(channel)
 
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader."""
+        if self._depths is None or dataset.name in self._depths.taken:
+            try:
+                self._depths = QueueDepths(self._evaluate)
+            except ServerError as error:  # that is about the node, and not about this queue
+                raise OSError(str(error)) from None
+        return self._depths.take(dataset)
+
     def surveyor(self) -> RabbitSurveyor:
         """See Driver."""
-        return RabbitSurveyor(self._evaluate)
+        return RabbitSurveyor(self._evaluate, self.settings.vhost)
 
     def _evaluate(self, expression: str) -> object:
         self.require_login()

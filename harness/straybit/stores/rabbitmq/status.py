@@ -47,6 +47,11 @@ Stalled = [Group ||
     orelse not lists:member(ets:lookup_element(ra_state, Group, 2), [leader, follower])],
 {answer, length(Members), length(Reached), length(Alarms), length(Stalled)}
 """
+COUNT_QUERY = """
+Count = case application:get_key(ra, vsn) of
+  {ok, Version} when Version < "3" -> fun rabbit_fifo:query_messages_total/1;
+  _ -> {rabbit_fifo, query_messages_total, []}
+end"""
 # Only a leader that a majority still follows answers a consistent query.
 # Mnesia hides a classic queue from `lookup` while its node is down.
 _QUEUE = """
@@ -60,10 +65,6 @@ case rabbit_amqqueue:lookup(Name) of
     case amqqueue:get_pid(Queue) of
       {Group, _} = LastLeader ->
         Member = case whereis(Group) of undefined -> LastLeader; _ -> {Group, node()} end,
-        Count = case application:get_key(ra, vsn) of
-          {ok, Version} when Version < "3" -> fun rabbit_fifo:query_messages_total/1;
-          _ -> {rabbit_fifo, query_messages_total, []}
-        end,
         case ra:consistent_query(Member, Count, Timeout) of
           {ok, Total, {_, Leader}} when is_integer(Total) -> {answer, Leader == node(), Total};
           _ -> {problem, the_queue_has_no_leader}
@@ -140,7 +141,7 @@ def queue_status(node: StoreNode[Any], queue: str, *, vhost: str) -> QueueStatus
 
     Raises OSError.
     """
-    fields = _evaluate(node, _variables(queue, vhost) + _QUEUE)
+    fields = _evaluate(node, f"{_variables(queue, vhost)}{COUNT_QUERY},{_QUEUE}")
     if fields == ["missing"]:
         return None
     is_led_here, messages = fields
@@ -164,11 +165,12 @@ def evaluate_json(node: StoreNode[Any], expression: str) -> Any:  # noqa: ANN401
 
 
 def _variables(queue: str, vhost: str) -> str:
-    name = f"rabbit_misc:r({_binary(vhost)}, queue, {_binary(queue)})"
+    name = f"rabbit_misc:r({binary_of(vhost)}, queue, {binary_of(queue)})"
     return f"Name = {name}, Timeout = {QUORUM_TIMEOUT_MS},"
 
 
-def _binary(text: str) -> str:
+def binary_of(text: str) -> str:
+    """Return the Erlang literal of any text."""
     return f"<<{','.join(map(str, text.encode()))}>>"
 
 

@@ -17,12 +17,19 @@ import redis
 from redis.crc import key_slot
 from redis.exceptions import MovedError, NoPermissionError
 
+from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
 from straybit.chaos.workload.stores.limits import Limit, Unit
 from straybit.stores.capabilities import LateSaver, LogDriver
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import BATCH, KeyDriver, batches_of
 from straybit.stores.listeners import Listener
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    Parts,
+    Sample,
+)
+from straybit.stores.redis.contents import DatabaseReader
 from straybit.stores.redis.survey import RedisSurveyor
 from straybit.stores.settings import Count, StoreSettings
 
@@ -65,13 +72,14 @@ class _SocketConnection(redis.Connection):
         return str(exception)  # redis-py would add its default address
 
 
-class RedisDriver(KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSaver):
+class RedisDriver(KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSaver, DatasetReader):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and is sent no writes.
 
     With `replica-read-only no`, it would take them, which would look like a failover.
     """
 
     settings_type = RedisSettings
+    item_noun = "key"
     only_leaders_write = True
     max_batch = BATCH
     _is_cluster = False
@@ -287,6 +295,14 @@ class RedisDriver(KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSav
         """See LeaderQuery."""
         if "role:master" not in self._text("INFO", "replication"):
             raise FollowerError
+
+    def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
+        """See DatasetReader. The server's refusal may name a key, which may be a secret."""
+        with self._request() as connection:
+            try:
+                return DatabaseReader(connection).read(dataset, sample)
+            except NoPermissionError:
+                raise LoginError("the user may not read all keys") from None
 
     def surveyor(self) -> RedisSurveyor:
         """See Driver."""

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from straybit.chaos.checkers.data.messages import MessageFindings
 from straybit.chaos.checkers.data.mixed import HotKeyFindings
 from straybit.chaos.checkers.data.once import WriteOnceFindings
+from straybit.chaos.checkers.data.own import OwnDataFindings, describe_unchecked
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext
 from straybit.chaos.checkers.stores import name_stores, nodes_of
 from straybit.chaos.errors import UnsupportedError
@@ -14,7 +15,12 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck
 from straybit.outcome import Outcome
 
-DATA_CHECKERS: tuple[type[DataFindings], ...] = (WriteOnceFindings, HotKeyFindings, MessageFindings)
+DATA_CHECKERS: tuple[type[DataFindings], ...] = (
+    WriteOnceFindings,
+    HotKeyFindings,
+    MessageFindings,
+    OwnDataFindings,
+)
 
 
 def check_workloads(history: TrialHistory) -> list[DataFindings]:
@@ -51,7 +57,7 @@ def record_data(
     workloads = check_workloads(history)
     check = DataCheck(
         summary=describe_data(history),
-        own_data=_describe_own_data(history),
+        own_data=describe_unchecked(history),
         harmed_stores=tuple(name_stores(history, _harmed_nodes(workloads))),
     )
     for data in workloads:
@@ -64,21 +70,6 @@ def _harmed_nodes(workloads: Iterable[DataFindings]) -> Iterator[str]:
         harmed = {layout.name: layout for layout, _ in data.find_risks_by_store()}
         for layout in harmed.values():
             yield from nodes_of(layout)
-
-
-def _describe_own_data(history: TrialHistory) -> str:
-    """A store may keep the workload's table, and lose one with other settings."""
-    is_model = history.traits.is_shared
-    unwatched = [
-        store
-        for store in (*history.stores, *history.topics)
-        if set(store.readers).isdisjoint(history.compared)
-    ]
-    if is_model or not unwatched:
-        return ""
-    if not history.compared:
-        return "your own data was not checked; for that, add a `state` command to straybit.yaml"
-    return f"your own data was not checked, apart from the `state` of {', '.join(history.compared)}"
 
 
 def workload_for(promise: Promise) -> str | None:

@@ -6,8 +6,10 @@ import secrets
 from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import KW_ONLY, dataclass, field, replace
+from typing import Protocol
 
 from straybit.chaos.history.operations import Operation
+from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.stores.broker import Topics
 from straybit.chaos.workload.stores.connection import Connection, Kind
@@ -19,6 +21,16 @@ from straybit.chaos.workload.stores.room import Room
 
 OPERATION_TIMEOUT_S = 10.0
 """Time limit for one write or read by a user's command or client."""
+
+
+class DataWatch(Protocol):
+    """Remembers what the user's own data in a store was like before a trial."""
+
+    def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
+        """Read it again, on the nodes that are not `away`.
+
+        With `only`, it reads those datasets, and repeats its last answer about the others.
+        """
 
 
 @dataclass(eq=False)
@@ -98,6 +110,10 @@ class Store:
     """What the user must check if a path does not work, by its kind of read."""
     survey: Callable[[Collection[str]], StoreSurvey | None] = lambda _: None
     """Asks its drivers about themselves, apart from the given nodes."""
+    watch_own_data: Callable[[Collection[str]], DataWatch | None] = lambda _: None
+    """Reads the datasets of the last survey, apart from the given nodes, if the user wants that."""
+    adapt: Callable[[Collection[str]], None] = lambda _: None
+    """Gets the nodes that the next trial stops, and chooses the settings that are `auto`."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
     """Returns a number that no earlier key of this store has."""
 

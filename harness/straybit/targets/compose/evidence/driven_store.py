@@ -35,6 +35,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.disks.volumes import mounts_of, point_around
 from straybit.targets.compose.evidence import driven_survey
+from straybit.targets.compose.evidence.driven_data import DrivenData
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 from straybit.targets.compose.evidence.login_errors import explain_login
@@ -62,7 +63,7 @@ class DrivenStore:
         self._pool = ConnectionPool(self._connect)
         self._stores: list[Store] = []
         self._only_leaders_write = False
-        self._announced: set[str] = set()
+        self._data = DrivenData(services, self._run, ask=self.survey, connect=self._connect)
         self._inspector = StoreInspector(
             name, self._errors_of, memory_limits=self._memory_limits, say=announce
         )
@@ -220,14 +221,6 @@ class DrivenStore:
         survey = driven_survey.complete(survey, self._facts, self._services)
         return msgspec.structs.replace(survey, only_leaders_write=self._only_leaders_write)
 
-    def _survey_for_trial(self, away: Collection[str]) -> StoreSurvey:
-        survey = self.survey(away)
-        for gap in () if away else driven_survey.describe_gaps(survey):
-            if gap not in self._announced:
-                self._announced.add(gap)
-                announce(gap)
-        return survey
-
     def new_store(self) -> Store:
         """Return it as the workloads use it. Its nodes must work."""
         settings = self.settings
@@ -248,7 +241,9 @@ class DrivenStore:
             room=self._room,
             topics=self._run.topics,
             reads_own_logs=True,
-            survey=self._survey_for_trial,
+            survey=self._data.survey,
+            watch_own_data=self._data.watch,
+            adapt=self._data.adapt,
         )
         store.log = self._log_of(store)
         self._stores.append(store)

@@ -18,6 +18,7 @@ from straybit.chaos.history.records import Diagnosis, TrialHistory
 from straybit.stores.facts import KnownStore
 from straybit.stores.roles import store_in
 from straybit.targets.compose.evidence.causes import StoreCase
+from straybit.targets.compose.evidence.own_data_advice import OwnDataAdvice
 from straybit.targets.compose.network.traffic import without_port
 
 _AS_STORES_SEE_IT = {"DownAndUp": "Restart"}
@@ -78,7 +79,10 @@ def explain_history(
             handovers=None if survey is None else find_handovers(history, survey),
             where=_in_store(name),
         )
-        yield from case.explain(own_risks)
+        own_data = OwnDataAdvice(findings, survey, own_risks)
+        yield from own_data.describe_causes(store, case.where)
+        yield from case.explain([risk for risk in own_risks if not own_data.explains(risk)])
+        yield from own_data.describe_exemption()
 
 
 def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Diagnosis]:

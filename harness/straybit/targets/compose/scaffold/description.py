@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from straybit.stores.facts import KnownStore
+from straybit.stores.own_data.weakest import as_drafted, copy_weakest, without_auto
 from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
 from straybit.targets.compose.description.hints import FOR_KEY, KEY, S3Hint
 from straybit.targets.compose.scaffold.seen import (
@@ -48,6 +49,9 @@ _PURPOSES = {
 _STORES_PURPOSE = (
     "straybit's drivers write, read, and ask for the leader and the health. A value with $$ is "
     "looked up in the node's container. Make the settings with a comment match your application."
+)
+_OWN_DATA_PURPOSE = (
+    "Reads your data before and after each trial. To leave a cache out: exempt: [NAME]"
 )
 _DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
 """The commands whose work a driver does."""
@@ -114,7 +118,7 @@ class DescriptionDraft:
             name = self.group_of(cluster.services)
             if name is None or len(self.groups[name]) > len(cluster.services):
                 name = nodes[0] if len(nodes) == 1 else self._add_group(cluster.store.group, nodes)
-            settings = store.settings
+            settings = as_drafted(store.settings)
             if self._seen.is_coordinator(cluster):
                 settings = msgspec.structs.replace(settings, rate=0)
             if store.error and not store.is_rejected:
@@ -316,6 +320,10 @@ def _setting_lines(store: TriedStore) -> Iterator[str]:
     defaults = msgspec.structs.asdict(type(settings)(kind="", port=settings.default_port))
     values = msgspec.structs.asdict(settings) | _blank_login(store)
     for name, value in values.items():
+        if name in settings.followers:
+            yield from _comment(_explain_auto(store, name))
+        if name == "check_own_data":
+            yield from _comment(_OWN_DATA_PURPOSE)
         if choices := settings.durability.get(name):
             yield f"{name}: {_scalar(value)}  # {choices}"
         elif isinstance(value, tuple) and value:
@@ -325,6 +333,16 @@ def _setting_lines(store: TriedStore) -> Iterator[str]:
             yield f"{name}: {{{', '.join(pairs)}}}"
         elif value not in (None, defaults[name]):
             yield f"{name}: {_scalar(value)}"
+
+
+def _explain_auto(store: TriedStore, name: str) -> str:
+    if (survey := store.survey) is None:
+        return ""
+    count = len(survey.nodes)
+    copied = copy_weakest(store.settings, survey.datasets, node_count=count, stops_all=True)
+    value = _scalar(getattr(without_auto(store.settings, copied, count), name))
+    origin = f"as for {copied[name].origin}" if name in copied else "since none of yours has it"
+    return f"auto follows your weakest data. Now that is {value}, {origin}."
 
 
 def _blank_login(store: TriedStore) -> dict[str, str]:

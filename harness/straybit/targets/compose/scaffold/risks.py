@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 
 from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.history.survey import Dataset, StoreSurvey
+from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore, Weakness
 from straybit.stores.roles import has_process
 from straybit.stores.weaknesses import Presence, assess, is_met, quote_setting
@@ -81,6 +81,9 @@ def _in_settings(
         if (assessment := assess(weakness, survey)).presence is Presence.SHOWN:
             yield event, assessment.evidence
             continue
+        if (new := survey.new_dataset) and is_met(weakness, new.settings):
+            values = (f"`{name}: {new.settings[name]}`" for name in weakness.when)
+            yield event, f"in {survey.name}, {_by_default(new)} has {' and '.join(values)}"
         by_values = defaultdict(list)
         for dataset in survey.datasets:
             if is_met(weakness, dataset.settings):
@@ -96,9 +99,17 @@ def _in_datasets(survey: StoreSurvey) -> Iterator[tuple[_Event, str]]:
         if dataset.volatility:
             by_flaw[_Event.RESTART, dataset.volatility].append(dataset)
         if dataset.copies == 1 < len(survey.nodes):
-            by_flaw[_Event.LOST_DISK, "has only one copy"].append(dataset)
+            by_flaw[_Event.LOST_DISK, SINGLE_COPY].append(dataset)
     for (event, flaw), datasets in by_flaw.items():
         yield event, f"in {survey.name}, {datasets[0]} {flaw}{_likewise(datasets)}"
+    if (new := survey.new_dataset) and new.copies == 1 < len(survey.nodes):
+        yield _Event.LOST_DISK, f"in {survey.name}, {_by_default(new)} {SINGLE_COPY}"
+
+
+def _by_default(new: Dataset) -> str:
+    return (
+        f"you have no {new.kind} yet, and unlike straybit's, a new one with the server's defaults"
+    )
 
 
 def _likewise(datasets: Sequence[Dataset]) -> str:

@@ -59,6 +59,7 @@ class ComposeData:
             if objection := driven.why_unsafe():
                 raise TargetError(f"{objection}.")
             store = driven.new_store()
+            store.adapt(())
             rehearsal_for(store, LIVE).survey()
             self.admit(store)
             self.stores.append(store)
@@ -75,6 +76,7 @@ class ComposeData:
         """See `Topics.retire`."""
         for store in self.stores:
             store.topics.retire()
+            store.adapt(())
 
     def _unused_name(self, name: str) -> str:
         """Logs tell stores apart by their names, and a group may be called S3."""

@@ -1,0 +1,172 @@
+"""The findings about the user's own data."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+import msgspec
+
+from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext, Risk
+from straybit.chaos.checkers.messages.wording import count_of
+from straybit.chaos.checkers.own_data import DatasetHarm, judge_own_data
+from straybit.chaos.checkers.stores import about_store
+from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.survey import Dataset
+from straybit.journal.data_checks import DataCheck
+
+MAX_LINES = 5
+MAX_NAMED = 3
+
+
+class OwnDataFindings(DataFindings):
+    """What became of the data that straybit has not written."""
+
+    checker = "own-data"
+
+    @property
+    def layouts(self) -> list[StoreLayout]:
+        """See DataFindings."""
+        history = self.history
+        checked = {check.store for check in history.own_data}
+        return [one for one in (*history.stores, *history.topics) if one.name in checked]
+
+    @cached_property
+    def _all(self) -> list[DatasetHarm]:
+        history = self.history
+        return [harm for check in history.own_data for harm in judge_own_data(check, history)]
+
+    @property
+    def proven(self) -> list[DatasetHarm]:
+        """The harm of each dataset that has some."""
+        return [harm for harm in self._all if not harm.excuse]
+
+    def _lines(self, *risks: Risk) -> list[str]:
+        harms = [harm for harm in self.proven if harm.risk in risks]
+        lines = [about_store(self.history, harm.store, str(harm)) for harm in harms[:MAX_LINES]]
+        if len(harms) > MAX_LINES:
+            lines.append(f"there is harm in {len(harms) - MAX_LINES} more")
+        return lines
+
+    @property
+    def harm(self) -> list[str]:
+        """See DataFindings."""
+        return self._lines(Risk.LOST_OLD_DATA, Risk.WRONG_DATA)
+
+    @property
+    def unread(self) -> list[str]:
+        """See DataFindings."""
+        return self._lines(Risk.NO_RECOVERY)
+
+    def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
+        """See DataFindings."""
+        for layout in self.layouts:
+            for harm in self.proven:
+                if harm.store == layout.name and harm.risk is not Risk.NO_RECOVERY:
+                    yield layout, harm.risk
+
+    def describe_unreadable(self) -> list[str]:
+        """See DataFindings. The workload reports a node that cannot be read at all."""
+        return []
+
+    def read_times(self) -> list[float]:
+        """See DataFindings. These reads are no part of the recovery."""
+        return []
+
+    def describe_escapes(self) -> list[str]:
+        """See DataFindings."""
+        return self.harm
+
+    def describe(self) -> tuple[list[str], list[str]]:
+        """See DataFindings. The notes of `add_to` say what was checked."""
+        return [*self.harm, *self.unread], []
+
+    def find_gaps(self) -> dict[str, str]:
+        """See DataFindings. A storm shows the notes of `add_to`, too."""
+        return {}
+
+    def require(self, promise: Promise) -> None:
+        """See DataFindings. It has no promises."""
+
+    def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
+        """See DataFindings."""
+        amounts = {one.store: _describe_amount(one) for one in self.history.own_data}
+        doubts = (*self._describe_doubts(), *self._describe_unread())
+        return msgspec.structs.replace(check, own_amounts=amounts, own_doubts=doubts)
+
+    def _describe_doubts(self) -> Iterator[str]:
+        """These have no counts, so that a run prints each once."""
+        datasets = defaultdict(list)
+        for harm in self._all:
+            if harm.excuse:
+                datasets[harm.store, _UNPROVEN[harm.risk], harm.excuse].append(harm.dataset)
+        for (store, event, excuse), own in datasets.items():
+            yield (
+                f"in {store}, data of {name_datasets(own)} {event}. "
+                f"straybit cannot tell whether that is harm: {excuse}"
+            )
+
+    def _describe_unread(self) -> Iterator[str]:
+        for check in self.history.own_data:
+            if unread := [change for change in check.changes if change.why_unread]:
+                names = name_datasets([change.dataset for change in unread])
+                yield f"in {check.store}, straybit could not check {names} ({unread[0].why_unread})"
+
+
+_UNPROVEN = {
+    Risk.LOST_OLD_DATA: "went missing",
+    Risk.WRONG_DATA: "changed",
+    Risk.NO_RECOVERY: "became unreadable",
+}
+
+
+def name_datasets(datasets: Sequence[Dataset]) -> str:
+    """Return a phrase such as `your table a (also b, c, and 2 more)`."""
+    others = [dataset.name for dataset in datasets[1:MAX_NAMED]]
+    if len(datasets) > MAX_NAMED:
+        others.append(f"and {len(datasets) - MAX_NAMED} more")
+    first = f"your {datasets[0].kind} {datasets[0].name}"
+    return f"{first} (also {', '.join(others)})" if others else first
+
+
+def _describe_amount(check: OwnDataCheck) -> str:
+    changes = [change for change in check.changes if change.nodes or change.is_gone]
+    if not changes:
+        line = f"straybit found none of your own data to compare in {check.store}"
+        return "; ".join([line, *check.omissions])
+    amounts = []
+    if sampled := sum(change.sampled for change in changes):
+        share = "a sample of " if any(change.is_sample for change in changes) else ""
+        amounts.append(f"compared {share}{count_of(sampled, check.item)}")
+    counted = sum(change.size or 0 for change in changes)
+    if counted > sampled or not sampled:
+        amounts.append(f"counted {count_of(counted, check.item)}")
+    names = name_datasets([change.dataset for change in changes])
+    line = f"in {check.store}, the last trial {' and '.join(amounts)} of {names}"
+    if nodes := sorted({node for change in changes for node in change.nodes}):
+        line += f", on {', '.join(nodes)}"
+    return "; ".join([line, *check.omissions])
+
+
+def describe_unchecked(history: TrialHistory) -> str:
+    """A store may keep the workload's table, and lose one with other settings."""
+    is_model = history.traits.is_shared
+    checked = {check.store for check in history.own_data}
+    stores = [one for one in (*history.stores, *history.topics) if one.name not in checked]
+    unwatched = [one.name for one in stores if set(one.readers).isdisjoint(history.compared)]
+    if is_model or not unwatched:
+        return ""
+    subject = "your own data was not checked"
+    if checked:
+        subject += f" in {', '.join(unwatched)}"
+    surveys = [one for one in history.surveys if one.name in unwatched]
+    if places := [f"stores.{one.name}" for one in surveys if not one.checks_own_data]:
+        return f"{subject}; for that, add `check_own_data: true` to {' and '.join(places)}"
+    if surveys:
+        return f"{subject} after one of the trials, which ended early or followed harm"
+    if not history.compared:
+        return f"{subject}; for that, add a `state` command to straybit.yaml"
+    return f"{subject}, apart from the `state` of {', '.join(history.compared)}"

@@ -1,0 +1,67 @@
+"""Compare the user's own data after a recovery, until it is whole or the time is up."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import msgspec
+
+from straybit.chaos.checkers.own_data import MIN_DIVERGENCE_S, judge_own_data
+from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.trial.deadline import Deadline
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.shared import shared_state_of
+from straybit.chaos.workload.protocol import Audit
+from straybit.chaos.workload.stores.store import DataWatch
+
+INTERVAL_S = 0.3
+
+
+def audit_own_data(observer: Observer, audit: Audit, deadline: Deadline) -> None:
+    """Put a check of each store into the history. Data may come back until the `deadline`."""
+    if (workloads := observer.workloads) is None:
+        return
+    history = observer.history
+    checks = {check.store: check for check in history.own_data}
+    for watch in list(workloads.data_watches):
+        check = _OwnDataAudit(observer, audit, watch).await_result(deadline)
+        checks[check.store] = check
+        if not all(harm.excuse for harm in judge_own_data(check, history)):
+            workloads.data_watches.remove(watch)  # a later repair must not be blamed for it
+    history.own_data = tuple(checks.values())
+
+
+@dataclass
+class _OwnDataAudit:
+    observer: Observer
+    audit: Audit
+    watch: DataWatch
+
+    def await_result(self, deadline: Deadline) -> OwnDataCheck:
+        clock = self.observer.subject.clock
+        check = self._compare(None)
+        deadlines = [self.observer.deadline(MIN_DIVERGENCE_S)]
+        if self.audit.has_recovered:
+            deadlines.append(deadline)
+        retried = {change.dataset.name for change in check.changes if change.why_unread}
+        is_late = False
+        while not is_late and (pending := self._pending(check) | retried):
+            clock.pause(INTERVAL_S)
+            is_late = all(one.has_passed() for one in deadlines)
+            check = self._compare(pending)
+            retried = set()
+        return check
+
+    def _pending(self, check: OwnDataCheck) -> set[str]:
+        harms = judge_own_data(check, self.observer.history)
+        return {harm.dataset.name for harm in harms if harm.may_pass}
+
+    def _compare(self, only: set[str] | None) -> OwnDataCheck:
+        check = self.watch.compare(away=self.audit.down, only=only)
+        writer = check.other_writer
+        shared = shared_state_of(self.observer.subject.system)
+        if shared and any(one.ended >= self.observer.history.start for one in shared.commands):
+            writer = "a command of the test"
+        return msgspec.structs.replace(
+            check, other_writer=writer, has_recovered=self.audit.has_recovered
+        )

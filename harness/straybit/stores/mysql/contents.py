@@ -1,0 +1,72 @@
+"""Read a user's table in MySQL or MariaDB. The server sends only hashes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.contents import (
+    UNSHARDED,
+    Contents,
+    Item,
+    MissingDatasetError,
+    Parts,
+    Sample,
+    number_duplicates,
+)
+from straybit.stores.sql import NoTableError
+
+_LOCAL_ENGINES = frozenset({"INNODB", "MYISAM", "ARIA", "MEMORY", "ROCKSDB", "ARCHIVE", "CSV"})
+"""With any other one, such as FEDERATED, a read may go to another server."""
+# The client gives up first, so that a lock does not look like damage.
+_SESSION = "SET SESSION lock_wait_timeout = 8, time_zone = '+00:00'"
+_EVENTS = "SELECT 1 FROM information_schema.events WHERE status = 'ENABLED' LIMIT 1"
+
+_Records = Callable[[str], Sequence[Mapping[str, Any]]]
+
+
+def read_table(records: _Records, dataset: Dataset, sample: Sample) -> Parts:
+    """Read the first rows by primary key."""
+    try:
+        return {UNSHARDED: _read_rows(records, dataset, sample)}
+    except NoTableError:
+        raise MissingDatasetError from None
+
+
+def _read_rows(records: _Records, dataset: Dataset, sample: Sample) -> Contents:
+    if (engine := dataset.settings["engine"]).upper() not in _LOCAL_ENGINES:
+        raise OSError(f"straybit reads no table with the engine {engine}")
+    records(_SESSION)
+    table = ".".join(map(_name, dataset.path))
+    indexed = records(f"SHOW INDEX FROM {table} WHERE Key_name = 'PRIMARY'")
+    key = [f"t.{_name(column['Column_name'])}" for column in indexed]
+    stored = records(f"SHOW COLUMNS FROM {table} WHERE Extra NOT LIKE '%VIRTUAL%'")
+    columns = [f"t.{_name(column['Field'])}" for column in stored]
+
+    hashes = f"{_hash(key or columns)} AS name, {_hash(columns)} AS value"
+    order = f"ORDER BY {', '.join(key)}" if key else ""
+    rows = records(f"SELECT {hashes} FROM {table} t {order} LIMIT {sample.max_items}")
+    size = len(rows)
+    if is_sample := size == sample.max_items:
+        first = f"SELECT 1 FROM {table} LIMIT {sample.max_count}"
+        size = records(f"SELECT count(*) AS size FROM ({first}) r")[0]["size"]
+    if is_sample and not key:  # each copy may have its own order
+        rows = []
+    return Contents(
+        items=number_duplicates((row["name"], Item(row["value"])) for row in rows),
+        is_sample=is_sample,
+        size=size if size < sample.max_count else None,
+        is_volatile=bool(dataset.volatility),
+        other_writer="a scheduled event" if records(_EVENTS) else "",
+    )
+
+
+def _hash(columns: Sequence[str]) -> str:
+    """MySQL 9.6 has dropped md5()."""
+    hashes = (f"ifnull(sha2(cast({column} AS binary), 256), '')" for column in columns)
+    return f"left(sha2(concat_ws(',', {', '.join(hashes)}), 256), 24)"
+
+
+def _name(name: str) -> str:
+    return f"`{name.replace('`', '``')}`"

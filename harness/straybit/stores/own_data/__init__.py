@@ -1,0 +1,1 @@
+"""The user's own data: what a driver reads of it, and how two readings differ."""

@@ -1,0 +1,216 @@
+"""Count how a dataset has changed between two readings. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Hashable, Iterator, Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import NamedTuple
+
+from straybit.chaos.history.own_data import DatasetChange, Divergence
+from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.contents import EXPIRING, Contents, Item, Parts
+
+_Copies = Mapping[str, Contents]
+"""Those of one part, by node."""
+
+
+@dataclass
+class Reading:
+    """What the nodes have said about one dataset at the time `at`."""
+
+    at: float = 0.0
+    parts: dict[str, Parts] = field(default_factory=dict)
+    """By node."""
+    lacking: set[str] = field(default_factory=set)
+    """The nodes that know no such dataset."""
+    errors: dict[str, str] = field(default_factory=dict)
+    """The nodes that cannot serve it."""
+    unreached: dict[str, str] = field(default_factory=dict)
+    """The nodes that did not answer, or refused the login."""
+
+    @property
+    def holders(self) -> set[str]:
+        """The nodes that have shown a copy."""
+        return {node for node, parts in self.parts.items() if parts}
+
+    def by_part(self) -> dict[str, dict[str, Contents]]:
+        """Return the copies of each part."""
+        copies: dict[str, dict[str, Contents]] = defaultdict(dict)
+        for node, parts in self.parts.items():
+            for name, contents in parts.items():
+                copies[name][node] = contents
+        return dict(copies)
+
+
+class _Fate(Enum):
+    KEPT = auto()
+    EXPIRED = auto()
+    MISSING = auto()
+    CORRUPT = auto()
+    CHANGED = auto()
+    REWRITTEN = auto()
+
+
+class _Disagreement(NamedTuple):
+    """A node that has changed in a way in which its peers have not. `values` are those of all."""
+
+    node: str
+    subject: Hashable
+    values: tuple[Hashable, ...]
+    is_loss: bool
+
+
+class Comparison:
+    """Compares later readings with the one from `before` a trial."""
+
+    def __init__(self, dataset: Dataset, before: Reading) -> None:
+        self.dataset = dataset
+        self.before = before
+        self._answering: set[str] = set()
+        self._lasting: set[_Disagreement] = set()
+        self._lasting_since = 0.0
+
+    def start_over(self) -> None:
+        """Forget what the later readings have shown."""
+        self._answering = set()
+
+    def add(self, after: Reading, *, restarted: Collection[str]) -> DatasetChange:
+        """Return the change up to this reading. `restarted` are nodes."""
+        before = self.before
+        old, new = before.by_part(), after.by_part()
+        parts = [_Part(name, old[name], new[name]) for name in old if name in new]
+        fates = Counter(fate for part in parts for fate in part.fates())
+        is_gone = bool(old) and not new and before.holders <= after.lacking
+        if is_gone:
+            was_reset = bool(self.dataset.volatility) and before.holders.issubset(restarted)
+        else:
+            was_reset = any(part.was_reset(restarted) for part in parts)
+
+        copies = [one for part in (*old.values(), *new.values()) for one in part.values()]
+        sizes = list(map(_largest_size, old.values()))
+        problems = before.errors | before.unreached | after.unreached
+        why_unread = next((f"{node}: {error}" for node, error in problems.items()), "")
+        errors = {node: error for node, error in after.errors.items() if node in before.parts}
+        if len(parts) < len(old) and not (is_gone or errors):
+            why_unread = why_unread or "no node showed a copy"
+        return DatasetChange(
+            dataset=self.dataset,
+            nodes=tuple(sorted(after.holders if parts else ())),
+            size=None if None in sizes else sum(filter(None, sizes)),
+            sampled=fates.total() - fates[_Fate.EXPIRED],
+            is_sample=any(one.is_sample for one in copies),
+            kept=fates[_Fate.KEPT],
+            missing=fates[_Fate.MISSING],
+            changed=fates[_Fate.CHANGED],
+            corrupt=fates[_Fate.CORRUPT],
+            shrunk_by=sum(max(0, -part.growth) for part in parts),
+            rewound_by=sum(max(0, -part.advance) for part in parts),
+            is_gone=is_gone,
+            divergence=self._follow_disagreements(parts, after),
+            was_written=bool(fates[_Fate.REWRITTEN]) or any(part.has_new_items for part in parts),
+            was_reset=was_reset,
+            other_writer=next((one.other_writer for one in copies if one.other_writer), ""),
+            errors=errors if old else {},
+            why_unread=why_unread,
+        )
+
+    def _follow_disagreements(self, parts: Collection[_Part], after: Reading) -> Divergence | None:
+        """The copies of busy data differ at every moment, but not in the same way for long."""
+        current = {one for part in parts for one in part.disagreements()}
+        for node in self.before.holders & after.lacking if parts else ():
+            current.add(_Disagreement(node, "existence", (), is_loss=True))
+        if (answering := after.holders | after.lacking) == self._answering:
+            self._lasting &= current
+        else:
+            self._answering, self._lasting, self._lasting_since = answering, current, after.at
+        if not self._lasting:
+            return None
+        return Divergence(
+            nodes=tuple(sorted({one.node for one in self._lasting})),
+            is_loss=all(one.is_loss for one in self._lasting),
+            lasted_s=round(after.at - self._lasting_since, 3),
+        )
+
+
+class _Part:
+    """Only those items count on which all copies agreed before the trial."""
+
+    def __init__(self, name: str, old: _Copies, new: _Copies) -> None:
+        self._name = name
+        self._old = old
+        self._new = dict(sorted(new.items()))
+        first, *others = old.values()
+        self._agreed = {
+            key: item
+            for key, item in first.items.items()
+            if item != EXPIRING and all(other.items.get(key) == item for other in others)
+        }
+        self.growth = _difference(_largest_size(old), _largest_size(new))
+        self.advance = _difference(_furthest_end(old), _furthest_end(new))
+
+    def _items_now(self, key: Hashable) -> tuple[Item | None, ...]:
+        return tuple(copy.items.get(key) for copy in self._new.values())
+
+    def fates(self) -> Iterator[_Fate]:
+        for key, item in self._agreed.items():
+            yield _fate_of(item, list(filter(None, self._items_now(key))))
+
+    @property
+    def has_new_items(self) -> bool:
+        """For each item that a sample has lost, an old one may move into it."""
+        known = {key for copy in self._old.values() for key in copy.items}
+        added = {key for copy in self._new.values() for key in copy.items} - known
+        was_sample = any(copy.is_sample for copy in self._old.values())
+        moved_in = max(0, -self.growth) if was_sample else 0
+        return len(added) > moved_in or self.growth > 0 or self.advance > 0
+
+    def was_reset(self, restarted: Collection[str]) -> bool:
+        def has_ended(node: str, copy: Contents) -> bool:
+            if copy.lifetime is None:
+                return node in restarted
+            return node not in self._new or self._new[node].lifetime != copy.lifetime
+
+        return all(copy.is_volatile and has_ended(node, copy) for node, copy in self._old.items())
+
+    def disagreements(self) -> Iterator[_Disagreement]:
+        for key, item in self._agreed.items():
+            items = self._items_now(key)
+            if len(set(items)) > 1 and EXPIRING not in items:
+                for node, own in zip(self._new, items, strict=True):
+                    if own != item:
+                        yield _Disagreement(node, (self._name, key), items, is_loss=own is None)
+
+        old_sizes = {copy.size for copy in self._old.values()}
+        sizes = tuple(copy.size for copy in self._new.values())
+        if len(old_sizes) == 1 and None not in (*old_sizes, *sizes):
+            for node, copy in self._new.items():
+                if copy.size != _largest_size(self._new):
+                    yield _Disagreement(node, self._name, sizes, is_loss=True)
+
+
+def _fate_of(item: Item, copies: Collection[Item]) -> _Fate:
+    if item in copies:
+        return _Fate.KEPT
+    if EXPIRING in copies:
+        return _Fate.EXPIRED
+    if not copies:
+        return _Fate.MISSING
+    if item.version is None:
+        return _Fate.CHANGED
+    is_unwritten = all(copy.version == item.version for copy in copies)
+    return _Fate.CORRUPT if is_unwritten else _Fate.REWRITTEN
+
+
+def _largest_size(copies: _Copies) -> int | None:
+    sizes = [copy.size for copy in copies.values()]
+    return None if None in sizes else max(size or 0 for size in sizes)
+
+
+def _furthest_end(copies: _Copies) -> int | None:
+    return max((copy.end for copy in copies.values() if copy.end is not None), default=None)
+
+
+def _difference(old: int | None, new: int | None) -> int:
+    return 0 if old is None or new is None else new - old

@@ -1,0 +1,164 @@
+"""Read the user's data in one store before a trial, and again after it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import closing
+from functools import partial
+from typing import Any
+
+from straybit.backends.clock import LIVE
+from straybit.chaos.history.own_data import DatasetChange, OwnDataCheck
+from straybit.chaos.history.survey import Dataset, StoreSurvey
+from straybit.chaos.workload.recorder import describe_error
+from straybit.chaos.workload.stores.pool import Connect
+from straybit.stores.driver import ServerError
+from straybit.stores.node import StoreRun
+from straybit.stores.own_data.comparison import Comparison, Reading
+from straybit.stores.own_data.contents import DatasetReader, MissingDatasetError, Sample
+from straybit.stores.surveyor import MAX_DATASETS
+
+MAX_ITEMS = 5_000
+"""The size of a dataset's sample."""
+MAX_ITEMS_OF_STORE = 20_000
+"""With many datasets, each gets an equal share of these."""
+FEW_ITEMS = 50
+"""The size of a sample if the usual one takes too long."""
+FIRST_READ_S = 10.0
+"""After this time, no further dataset is begun. The weakest come first."""
+READ_TIMEOUT_S = 5.0
+MAX_TIMEOUTS = 3
+"""After this many, a node is not asked about further datasets."""
+REST_S = 0.5
+"""How long the data is watched for a client that nothing else reveals."""
+
+
+class OwnDataWatch:
+    """Reads the datasets of a survey at once. See `DataWatch`.
+
+    `find_writer` returns who else can write to the store, or an empty string.
+    """
+
+    def __init__(
+        self,
+        survey: StoreSurvey,
+        run: StoreRun[Any],
+        *,
+        connect: Connect,
+        item_noun: str,
+        find_writer: Callable[[], str],
+        away: Collection[str] = (),
+    ) -> None:
+        self._survey = survey
+        self._run = run
+        self._connect = connect
+        self._item_noun = item_noun
+        self._find_writer = find_writer
+        self._incarnations = {node.name: node.incarnation() for node in run.nodes}
+        self._watched: list[tuple[Comparison, Sample]] = []
+        self._changes: dict[str, DatasetChange] = {}
+        self._omissions = list(_describe_unlisted(survey))
+        with closing(self._open(away)) as readers:
+            self._read_first(readers)
+            self._other_writer = find_writer() or self._find_unknown_writer(readers)
+
+    def _open(self, away: Collection[str]) -> _Readers:
+        nodes = [node.name for node in self._run.nodes if node.name not in away]
+        return _Readers(nodes, self._connect)
+
+    def _read_first(self, readers: _Readers) -> None:
+        datasets = self._survey.datasets
+        deadline = LIVE.now() + FIRST_READ_S
+        for index, dataset in enumerate(datasets):
+            if LIVE.now() > deadline:
+                self._omissions.append(
+                    f"{len(datasets) - index} more would have taken over {FIRST_READ_S:g} s"
+                )
+                return
+            sample = Sample(min(MAX_ITEMS, MAX_ITEMS_OF_STORE // len(datasets)))
+            timeouts = readers.timeouts.total()
+            reading = readers.read(dataset, sample)
+            if readers.timeouts.total() > timeouts:
+                sample = Sample(FEW_ITEMS, max_count=FEW_ITEMS)
+                reading = readers.read(dataset, sample)
+            if reading.holders or reading.errors or reading.unreached:
+                self._watched.append((Comparison(dataset, reading), sample))
+
+    def _find_unknown_writer(self, readers: _Readers) -> str:
+        """A client may run in a node's own container, or reach its address from this machine."""
+        for comparison, sample in self._watched:
+            before = comparison.before
+            if before.holders:
+                LIVE.pause(max(0.0, before.at + REST_S - LIVE.now()))
+                if readers.read(comparison.dataset, sample).parts != before.parts:
+                    return "a client that wrote before the trial"
+        return ""
+
+    def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
+        """See `DataWatch`."""
+        nodes = self._run.nodes
+        restarted = [
+            node.name for node in nodes if node.incarnation() != self._incarnations.get(node.name)
+        ]
+        with closing(self._open(away)) as readers:
+            for comparison, sample in self._watched:
+                dataset = comparison.dataset
+                if only is None:
+                    comparison.start_over()
+                elif dataset.name not in only:
+                    continue
+                reading = readers.read(dataset, sample) if comparison.before.holders else Reading()
+                self._changes[dataset.name] = comparison.add(reading, restarted=restarted)
+        return OwnDataCheck(
+            store=self._survey.name,
+            item=self._item_noun,
+            changes=tuple(self._changes.values()),
+            omissions=tuple(self._omissions),
+            other_writer=self._other_writer or self._find_writer(),
+            has_restarted=bool(restarted),
+            away=tuple(node.name for node in nodes if node.name in away),
+        )
+
+
+class _Readers:
+    """A new connection to each of some nodes."""
+
+    def __init__(self, nodes: Sequence[str], connect: Connect) -> None:
+        self._readers = {node: DatasetReader.of(connect(node, READ_TIMEOUT_S)) for node in nodes}
+        self.timeouts: Counter[str] = Counter()
+
+    def read(self, dataset: Dataset, sample: Sample) -> Reading:
+        reading = Reading(LIVE.now())
+
+        def ask(node: str) -> None:
+            if self.timeouts[node] >= MAX_TIMEOUTS:
+                reading.unreached[node] = "earlier reads have timed out"
+                return
+            try:
+                reading.parts[node] = self._readers[node].read_dataset(dataset, sample)
+            except MissingDatasetError:
+                reading.lacking.add(node)
+            except ServerError as error:
+                reading.errors[node] = describe_error(error)
+            except OSError as error:
+                self.timeouts[node] += isinstance(error, TimeoutError)
+                reading.unreached[node] = describe_error(error)
+            except Exception as error:  # a fork may answer in another form, which this may quote
+                reading.unreached[node] = f"an unexpected reply ({type(error).__name__})"
+
+        LIVE.together([partial(ask, node) for node in self._readers])
+        return reading
+
+    def close(self) -> None:
+        for reader in self._readers.values():
+            reader.close()
+
+
+def _describe_unlisted(survey: StoreSurvey) -> Iterator[str]:
+    if survey.exempt_count:
+        yield f"`exempt` leaves out {survey.exempt_count}"
+    if survey.has_more_datasets:
+        yield f"only the first {MAX_DATASETS} are listed"
+    if survey.why_no_datasets:
+        yield f"not all of it could be listed ({survey.why_no_datasets})"

@@ -1,0 +1,98 @@
+"""Read a user's table in PostgreSQL. The server sends only hashes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.contents import (
+    UNSHARDED,
+    Contents,
+    Item,
+    MissingDatasetError,
+    Parts,
+    Sample,
+    number_duplicates,
+)
+from straybit.stores.sql import NoTableError, SqlResult
+
+# The client gives up first, so that a lock does not look like damage.
+# With `row_security` off, a policy that would hide rows is an error.
+_SESSION = """
+SET default_transaction_read_only = on; SET statement_timeout = '8s'; SET row_security = off;
+SET synchronize_seqscans = off; SET max_parallel_workers_per_gather = 0; SET jit = off;
+SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'iso_8601';
+SET extra_float_digits = 3; SET bytea_output = 'hex'; SET lc_monetary = 'C'
+"""
+# A change of a column or of a type changes the text of a row, but not its xmin.
+# The recovery from a crash resets the statistics together with the unlogged tables.
+_TABLE = """
+SELECT format('%I.%I', nspname, relname), relpersistence = 'u', pg_is_in_recovery(),
+    (SELECT string_agg(format('t.%I', attname), ', '
+            ORDER BY array_position(indkey::int2[], attnum))
+        FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey)
+        WHERE indrelid = c.oid AND indisprimary),
+    (SELECT sum(xmin::text::bigint) FROM pg_attribute
+        WHERE attrelid = ANY (c.oid || ARRAY(SELECT oid FROM pg_class WHERE relkind = 'c')))
+        + (SELECT coalesce(sum(xmin::text::bigint), 0) FROM pg_enum),
+    (SELECT stats_reset::text FROM pg_stat_bgwriter),
+    EXISTS (SELECT FROM pg_stat_activity
+        WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND application_name <> 'straybit')
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE nspname = {schema}::name AND relname = {table}::name AND relkind = 'r'
+"""
+
+_Ask = Callable[[str], SqlResult]
+
+
+class _Table(NamedTuple):
+    sql_name: str
+    is_unlogged: bool
+    is_on_standby: bool
+    key_columns: str | None
+    layout: int
+    last_reset: str | None
+    has_other_sessions: bool
+
+
+def read_table(ask: _Ask, dataset: Dataset, sample: Sample) -> Parts:
+    """Read the first rows by primary key. A standby has no copy of an unlogged table."""
+    _, schema, name = dataset.path
+    ask(_SESSION)
+    rows, _ = ask(_TABLE.format(schema=_text(schema), table=_text(name)))
+    if not rows:
+        raise MissingDatasetError
+    table = _Table(*rows[0])
+    if table.is_unlogged and table.is_on_standby:
+        return {}
+    try:
+        return {UNSHARDED: _read_rows(ask, table, sample)}
+    except NoTableError:
+        raise MissingDatasetError from None
+
+
+def _read_rows(ask: _Ask, table: _Table, sample: Sample) -> Contents:
+    source = f"FROM ONLY {table.sql_name} t"
+    order = f"ORDER BY {table.key_columns}" if table.key_columns else ""
+    columns = f"{_hash(table.key_columns or 't.*')}, {_hash('t.*')}, t.xmin::text"
+    rows, _ = ask(f"SELECT {columns} {source} {order} LIMIT {sample.max_items}")
+    size = len(rows)
+    if is_sample := size == sample.max_items:
+        ((size,),) = ask(f"SELECT count(*) FROM (SELECT {source} LIMIT {sample.max_count}) r").rows
+    return Contents(
+        items=number_duplicates((key, Item(row, (xmin, table.layout))) for key, row, xmin in rows),
+        is_sample=is_sample,
+        size=size if size < sample.max_count else None,
+        is_volatile=table.is_unlogged,
+        lifetime=table.last_reset,
+        other_writer="another session" if table.has_other_sessions else "",
+    )
+
+
+def _hash(columns: str) -> str:
+    return f'hashtextextended(ROW({columns})::text COLLATE "C", 0)'
+
+
+def _text(value: str) -> str:
+    return f"convert_from(decode('{value.encode().hex()}', 'hex'), 'UTF8')"
