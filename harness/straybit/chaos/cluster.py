@@ -373,6 +373,7 @@ class Cluster:
             raise CommandError(str(error)) from None
         finally:
             trials.commands.append(CommandPeriod(node, began, self._site.clock.now()))
+            self._fault_log.last_command_at = trials.commands[-1].ended
 
     # -- S3 ----------------------------------------------------------------------------------------
 

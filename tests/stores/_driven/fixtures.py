@@ -7,6 +7,7 @@ import pytest
 from straybit.chaos.workload.stores.room import Room
 from straybit.stores.catalog import driver_for
 from straybit.stores.node import StoreNode
+from straybit.stores.own_data.watch import OwnDataWatch
 from straybit.stores.survey import survey_store
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 
@@ -39,6 +40,17 @@ class Driven:
     def survey(self):
         """Return what the server says about itself."""
         return survey_store("db", [self.node], lambda _: nullcontext(self.probe))
+
+    def watch(self):
+        """Read the user's data. Return a function that tells the change of each dataset by name."""
+        watch = OwnDataWatch(
+            self.survey(),
+            self.node.run,
+            connect=lambda *_: self._new_driver(),
+            item_noun="item",
+            find_writer=lambda: "a test",
+        )
+        return lambda: {one.dataset.name: one for one in watch.compare(away=(), only=None).changes}
 
     def connect(self):
         """Return a driver as the workloads get it."""

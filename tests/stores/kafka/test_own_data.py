@@ -1,16 +1,17 @@
 """A test checks the user's own topics."""
 
+import socket
+
 import pytest
 from drafted_suite import expect_verdicts
 from drafting import prepare
+
+from straybit.stores.kafka.driver import Channel, build_batch, requests
 
 from .._contract.checks import retry
 from .._live.containers import Container
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
-import socket
-
-from straybit.stores.kafka.driver import Channel, build_batch, requests
 
 TEST = """
 from straybit import EmptyDisk

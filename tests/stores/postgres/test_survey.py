@@ -40,3 +40,32 @@ def test_it_sees_the_applications_database(driven):
     limited = driven(address, kind="postgres", user="guest").survey()
     assert "fsync" in limited.nodes["a"].settings
     assert "were not opened, such as shop" in "".join(describe_gaps(limited))
+
+
+def test_no_statement_looks_like_damage(driven):
+    """Some change the text of a row without a new version. Names stay text."""
+    store = driven(servers.postgres(), kind="postgres", user="tester")
+    ask = store.probe.ask
+    table = '"it\'s "":a""; %s\\ {ü}"'
+    ask("CREATE TYPE mood AS ENUM ('good'); CREATE TYPE pair AS (a int); CREATE USER guest")
+    ask(f"CREATE TABLE {table} (t int, r mood, p pair, at timestamptz, PRIMARY KEY (r, t))")
+    ask(f"INSERT INTO {table} SELECT n, 'good', ROW(1)::pair, now() FROM generate_series(1, 9) n")
+
+    for statement in (
+        f"ALTER TABLE {table} ADD COLUMN more int DEFAULT 1",
+        f"ALTER TABLE {table} DROP COLUMN more",
+        "ALTER TYPE pair ADD ATTRIBUTE b int",
+        "ALTER TYPE mood RENAME VALUE 'good' TO 'fine'",
+        "ALTER DATABASE postgres SET TimeZone = 'Asia/Tokyo'",
+        f"UPDATE {table} SET at = now()",
+        f"VACUUM (FULL, FREEZE) {table}",
+    ):
+        compare = store.watch()
+        ask(statement)
+        (change,) = compare().values()
+        assert (change.sampled, change.corrupt) == (9, 0), statement
+        assert change.kept == 9 or change.was_written, statement
+
+    (change,) = driven(store.node.address(), kind="postgres", user="guest").watch()().values()
+    assert "permission denied" in change.why_unread
+    assert not change.errors

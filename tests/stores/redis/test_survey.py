@@ -36,3 +36,30 @@ def test_a_writable_replica_gets_no_write(driven, valkey):
         driven(valkey.address, kind="redis").probe.add("own", b"value")
 
     assert valkey.dbsize() == 0
+
+
+def test_a_watch_sees_each_type_and_spares_what_expires(driven, valkey):
+    """A refusal of the server does not bring the name of a key into a report."""
+    changes = [
+        "SET text {}",
+        "HSET hash field {}",
+        "SADD set {}",
+        "ZADD ranks {} member",
+        "LPUSH list {}",
+        "XADD stream * field {}",
+        "SET session {} EX 600",
+    ]
+    for command in changes:
+        valkey.execute_command(command.format(1))
+    valkey.mset({"kept": 1, "deleted": 1})
+    compare = driven(valkey.address, kind="redis").watch()
+    for command in changes:
+        valkey.execute_command(command.format(2))
+    valkey.delete("deleted")
+
+    change = compare()["db0"]
+    assert (change.sampled, change.kept, change.changed, change.missing) == (8, 1, 6, 1)
+
+    valkey.execute_command("ACL SETUSER shop on >poppy-3Kd8 ~straybit_* +@all")
+    limited = driven(valkey.address, kind="redis", user="shop", password="poppy-3Kd8")
+    assert limited.watch()()["db0"].why_unread == "a: the user may not read all keys"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -165,6 +166,8 @@ class FaultLog:
         self._before_change = before_change
         self.active: dict[Fault, FaultPeriod] = {}
         self.periods: deque[FaultPeriod] = deque(maxlen=MAX_PERIODS)
+        self.last_command_at = -math.inf
+        """When the last `cluster.exec` ended."""
         self.without_workload: Callable[[], AbstractContextManager[None]] = nullcontext
         self.start_rank: Callable[[str], Sequence[int]] = lambda _: ()
 

@@ -295,6 +295,10 @@ class Observer:
             self.history.states.append(reading)
         return reading
 
+    def has_run_command(self) -> bool:
+        """Return whether the test has run a command in a node since the checkpoint."""
+        return self._log.last_command_at >= self._checkpoint.at
+
     def has_active_faults(self) -> bool:
         """Return whether any fault has not ended, whoever has applied it."""
         return bool(self._log.active)

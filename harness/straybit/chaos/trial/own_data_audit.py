@@ -10,7 +10,6 @@ from straybit.chaos.checkers.own_data import MIN_DIVERGENCE_S, judge_own_data
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.trial.shared import shared_state_of
 from straybit.chaos.workload.protocol import Audit
 from straybit.chaos.workload.stores.store import DataWatch
 
@@ -58,10 +57,7 @@ class _OwnDataAudit:
 
     def _compare(self, only: set[str] | None) -> OwnDataCheck:
         check = self.watch.compare(away=self.audit.down, only=only)
-        writer = check.other_writer
-        shared = shared_state_of(self.observer.subject.system)
-        if shared and any(one.ended >= self.observer.history.start for one in shared.commands):
-            writer = "a command of the test"
+        writer = "a command of the test" if self.observer.has_run_command() else check.other_writer
         return msgspec.structs.replace(
             check, other_writer=writer, has_recovered=self.audit.has_recovered
         )

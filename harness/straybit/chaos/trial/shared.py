@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from straybit.chaos.errors import TrialFailed
-from straybit.chaos.history.records import CommandPeriod, TrialHistory
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.workload.tap import ClientTap
 from straybit.target import System
@@ -24,8 +24,6 @@ class SharedState(ABC):
     """
     requests: ClientTap = field(init=False)
     """What the test has sent with `cluster.s3`."""
-    commands: list[CommandPeriod] = field(default_factory=list)
-    """What it has run with `cluster.exec`."""
     late_harm: LateHarmWatch = field(default_factory=lambda: LateHarmWatch(is_on=False))
 
     @property

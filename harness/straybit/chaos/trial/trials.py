@@ -14,7 +14,7 @@ from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.faults.flips import AT_WRITE, require_flips
 from straybit.chaos.faults.plan import BoundStep
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.records import CommandPeriod, TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.trial.acceptance import advise, is_accepted
 from straybit.chaos.trial.budgets import replay_options
@@ -53,6 +53,8 @@ class Trials(SharedState):
     """Every `expect_recovery`, in order."""
     with_blocks: WithBlocks = field(default_factory=WithBlocks)
     """The context managers that the cluster returned to the test."""
+    commands: list[CommandPeriod] = field(default_factory=list)
+    """What the test has run with `cluster.exec`."""
     storms: list[StormRecord] = field(default_factory=list)
     """Every storm that has begun. Their rounds are in `made`."""
     storm_watcher: StormWatcher = field(default_factory=StormWatcher)

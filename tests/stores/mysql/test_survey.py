@@ -1,0 +1,24 @@
+"""What a real MariaDB tells about the user's tables."""
+
+import pytest
+import servers
+
+pytestmark = pytest.mark.fetched
+
+
+def test_a_watch_samples_and_counts(driven):
+    """The count finds a row that is missing outside the sample. Names stay text."""
+    store = driven(servers.mariadb(), kind="mariadb")
+    ask = store.probe.ask
+    table = "shop.`a``b; %s'`"
+    columns = "name int PRIMARY KEY, value blob, place point, dice double AS (rand()) VIRTUAL"
+    ask(f"CREATE TABLE {table} ({columns})")
+    ask(f"INSERT INTO {table} (name, place) SELECT seq, point(1, 2) FROM shop.seq_1_to_6000")
+    compare = store.watch()
+
+    ask(f"UPDATE {table} SET value = '' WHERE name = 7")
+    ask(f"DELETE FROM {table} WHERE name IN (1, 6000)")
+
+    (change,) = compare().values()
+    assert (change.size, change.sampled, change.was_written) == (6000, 5000, False)
+    assert (change.changed, change.missing, change.shrunk_by) == (1, 1, 2)
