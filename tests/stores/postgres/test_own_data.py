@@ -1,5 +1,7 @@
 """The drafted suite checks the user's own tables."""
 
+import socket
+
 import pg8000.native
 import pytest
 from drafted_suite import expect_verdicts
@@ -24,7 +26,10 @@ def start(project):
     host = Container(project.name, "primary").address()
 
     def run(sql):
-        with pg8000.native.Connection("shop", host=host, password=PASSWORD, timeout=2) as db:
+        with (
+            socket.create_connection((host, 5432), 10) as sock,
+            pg8000.native.Connection("shop", sock=sock, password=PASSWORD, ssl_context=False) as db,
+        ):
             return db.run(sql)
 
     run(TABLES)

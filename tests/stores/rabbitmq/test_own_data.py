@@ -26,6 +26,7 @@ def add_queue(project, name, *, delivery_mode=2, **settings):
     retry(fill, (pika.exceptions.AMQPConnectionError,), 300)
 
 
+@pytest.mark.filterwarnings("ignore:BlockingConnection is deprecated")
 def test_a_roll_takes_transient_queues_and_messages(project):
     """The durable queues pass, and one that deletes itself does not count."""
     project.start(prepare(project, "rabbitmq-alone"))
