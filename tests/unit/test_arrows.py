@@ -221,7 +221,7 @@ COMPOSE_STACK = (
     ("network",),
     ("attach", "fallback"),
     ("disks",),
-    ("evidence",),
+    ("evidence", "callers"),
     ("system",),
     ("launch",),
     ("session",),

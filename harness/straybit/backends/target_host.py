@@ -17,3 +17,7 @@ class TargetHost(OwnBackend):
     s3_endpoints: S3Endpoints
     untested: dict[str, str]
     """The services that no fault may hit, each with the blank in its description."""
+
+    def describe_gaps(self) -> list[str]:
+        """Return a line for each other service whose recovery some trials have not checked."""
+        return []

@@ -38,6 +38,8 @@ class HealthProbe:
 
     One that only reports the fault itself would make any recovery look instant.
     """
+    caller: str = ""
+    """The proxy or application that it asks. Such a probe runs only if the stores work."""
 
 
 class Tracer(Protocol):
@@ -105,6 +107,10 @@ class InstrumentedSystem(System):
         `is_disrupted` asks for those that notice the loss of a node or a link.
         """
         return [HealthProbe("steady()", self.steady)]
+
+    def caller_probes(self, since: float) -> Sequence[HealthProbe]:
+        """Return one for each service of the application. Its stores have worked from `since`."""
+        return ()
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """Return what the receiver did about a message that `check` has not noticed."""

@@ -125,6 +125,8 @@ def _draft_suite(folder: Path, file: Path) -> None:
             click.echo(f"  {gate.quote(blank)}")
         click.echo("Until then, the tests of these services cannot run.")
         click.echo(f"More tests may fit after that. To get them, delete {TESTS}, and repeat init.")
+    for line in description.untested_callers():
+        click.echo(line)
     if risks := list_risks(seen):
         click.echo("These risks show without any test, worst first:")
         for risk in risks:

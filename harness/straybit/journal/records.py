@@ -432,6 +432,8 @@ class SuiteTest(JournalRecord, frozen=True, kw_only=True):
     storms: tuple[StormRecord, ...] = ()
     kept_logs: str = ""
     """The folder with the logs of its cluster, relative to the report."""
+    not_tested: tuple[str, ...] = ()
+    """The gaps of the run that no earlier test has named."""
 
     @property
     def reason(self) -> str:

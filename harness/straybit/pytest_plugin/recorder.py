@@ -30,6 +30,7 @@ from straybit.pytest_plugin.reports import (
     USES_STRAYBIT,
 )
 from straybit.pytest_plugin.termination import TerminationHandler
+from straybit.quoting import gate
 from straybit.quoting.gate import quote_command
 from straybit.report.console.summary import RunSummary
 from straybit.report.pytest_run import delete_old_logs
@@ -223,9 +224,10 @@ class SuiteRecorder:
             terminal.section("straybit")
         for line in lines:
             terminal.write_line(line)
-        for reason in dict.fromkeys(self._untested.values()):
-            services = [name for name, own in self._untested.items() if own == reason]
-            terminal.write_line(f"straybit: untested: {', '.join(services)}: {reason}", yellow=True)
+        if self._journal.not_tested:
+            terminal.write_line("Not tested:", yellow=True)
+        for gap in self._journal.not_tested:
+            terminal.write_line(f"  {gate.quote(gap)}")
         if self._kept_logs:
             terminal.write_line(f"straybit: logs: {os.path.commonpath(self._kept_logs)}")
         for line in self._last_lines:

@@ -7,7 +7,7 @@ Every pytest run imports this module, so it imports as little as possible.
 from __future__ import annotations
 
 import ast
-from collections.abc import Generator, Mapping
+from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -57,6 +57,7 @@ class ClusterTest:
     storm_recorder: StormRecorder | None = None
     kept_logs: Path | None = None
     untested: Mapping[str, str] = field(default_factory=dict)
+    find_gaps: Callable[[], Iterable[str]] = tuple
 
     @property
     def storms(self) -> tuple[StormRecord, ...]:
@@ -293,7 +294,14 @@ def describe_item(item: pytest.Item) -> ReportedTest:
         earlier_attempts=tuple(test.earlier_attempts),
         kept_logs=str(test.kept_logs or ""),
         untested=dict(test.untested),
+        not_tested=(*test.find_gaps(), *_declared_gaps(item)),
     )
+
+
+def _declared_gaps(item: pytest.Item) -> list[str]:
+    """Return the lines of `straybit_not_tested` in a test's module, which `init` drafts."""
+    lines = getattr(getattr(item, "module", None), "straybit_not_tested", None) or []
+    return list(map(str, lines if isinstance(lines, list | tuple) else [lines]))
 
 
 def _with_evidence(summary: ReportedTest, test: ClusterTest) -> ReportedTest:

@@ -174,6 +174,7 @@ def describe_host(test: ClusterTest, host: Backend) -> None:
     if isinstance(host, TargetHost):
         test.about["backend"] = host.name
         test.untested = host.untested
+        test.find_gaps = host.describe_gaps
     if isinstance(host, ProcessHost):
         test.folder = host.home
 

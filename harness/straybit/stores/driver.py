@@ -80,6 +80,8 @@ class Driver(LeaderQuery, Generic[S, C]):
     """Whether `remove_data` on any one node is enough. Otherwise, each leader is asked."""
     only_leaders_write = False
     """Whether a follower refuses each new key or message. Otherwise, it passes that on."""
+    takes_proxies = True
+    """False if its clients must connect to each node by themselves."""
     max_idle_s = math.inf
     """How long a login lasts without a request."""
     server_errors: ClassVar[tuple[type[Exception], ...]] = (ServerError,)
@@ -194,7 +196,7 @@ class Driver(LeaderQuery, Generic[S, C]):
         try:
             return send(self)
         except FollowerError as error:
-            if not error.host:
+            if not error.host or self.node.is_proxy:
                 raise
             redirection = error
         refusal: RefusedError = redirection

@@ -50,6 +50,8 @@ class StoreNode(Generic[S]):
     address: Callable[[], tuple[str, int]]
     run: StoreRun[S] = field(default_factory=StoreRun)
     _: KW_ONLY
+    is_proxy: bool = False
+    """Whether it only passes connections on, whose sessions other clients may get later."""
     incarnation: Callable[[], object] = int
     """Returns a value that changes with each exit and start."""
     hosts: Callable[[], Collection[str]] = tuple

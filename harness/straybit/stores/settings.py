@@ -39,6 +39,7 @@ class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     PEM files in the container.
     `rate` fixes the writes a second, and `max_megabytes` limits their data in one run.
     `may_reach` names the publications, subscribers and the like that may get its writes.
+    `proxies` has the port for writes of each balancer or pooler in front of it, by service.
     With `check_own_data`, each trial compares the user's data, too.
     `exempt` has the names of the datasets that may be lost, with `*` for any text.
     With `skip`, it is left untested.
@@ -54,6 +55,7 @@ class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     rate: Count | None = None
     max_megabytes: Annotated[float, msgspec.Meta(gt=0)] = MAX_MEGABYTES
     may_reach: tuple[str, ...] = ()
+    proxies: dict[str, Port] = {}
     check_own_data: bool = False
     exempt: tuple[str, ...] = ()
     skip: bool = False

@@ -103,8 +103,8 @@ def test_blanks_skip_only_the_tests_of_their_services(project):
     skipped = [f"{KILL}_in_peers", f"{KILL}_in_locked", "test_a_storm_does_no_harm"]
     expected = {f"{KILL}_in_cache": "passed", **dict.fromkeys(skipped, "skipped")}
     assert_verdicts(verdicts, expected, output)
-    assert "untested: a, b: `healthy` of peers is still COMMAND" in output
-    assert "untested: locked: stores.locked.password is still PASSWORD" in output
+    assert "\n  a, b: `healthy` of peers is still COMMAND" in output
+    assert "\n  locked: stores.locked.password is still PASSWORD" in output
 
     strict = f"pytest chaos-tests -k {KILL}_in_cache --straybit-forbid-skip"
     assert "forbid-skip fails it without a, b, locked" in project.run(strict, exit_codes=[1])
@@ -121,4 +121,4 @@ def test_blank_keys_skip_only_the_tests_of_their_server(project):
     (project.folder / "test_it.py").write_text(source)
     output = project.run("pytest --straybit-target=compose.yaml")
     assert "1 passed, 1 skipped" in output
-    assert "untested: minio: `s3` of minio still has KEY and SECRET" in output
+    assert "\n  minio: `s3` of minio still has KEY and SECRET" in output

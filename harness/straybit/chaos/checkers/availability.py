@@ -11,6 +11,7 @@ import msgspec
 from straybit.chaos.checkers.ledger import fault_began_at, write_logs
 from straybit.chaos.checkers.load import net_time_s
 from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.checkers.stores import service_of_node
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import TrialHistory
 
@@ -28,6 +29,8 @@ class Availability(msgspec.Struct, frozen=True):
     after_s: float | None
     is_steady: bool = False
     last_error: str = ""
+    proxy: str = ""
+    """The user's proxy that this is about, if the nodes themselves have done better."""
 
 
 def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
@@ -46,10 +49,28 @@ def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
 
 
 def check_availability(history: TrialHistory, store: StoreLog, *, until: float) -> Availability:
-    """Return the best result of any spared node, from the writes that had ended by `until`."""
+    """Return the result of the spared nodes, or if that is good, that of the worst proxy.
+
+    Only the writes that had ended by `until` count.
+    """
+    direct = _through_any(history, store, spared_nodes(history, store), until=until)
+    is_late = (direct.after_s or 0.0) > (history.available_within_s or math.inf)
+    if not direct.is_steady or is_late:
+        return direct
+    hit = {service_of_node(node) for period in history.periods for node in period.services}
+    results = [direct]
+    for proxy in sorted(set(store.layout.proxies) - hit):
+        result = _through_any(history, store, [proxy], until=until)
+        results.append(msgspec.structs.replace(result, proxy=proxy))
+    return max(results, key=lambda one: (one.after_s is None, not one.is_steady, one.after_s or 0))
+
+
+def _through_any(
+    history: TrialHistory, store: StoreLog, nodes: Collection[str], *, until: float
+) -> Availability:
     fault_at = fault_began_at(history)
     applied_at = max((period.applied for period in history.faults), default=fault_at)
-    by_node = _writes_by_node(store, spared_nodes(history, store), since=applied_at, until=until)
+    by_node = _writes_by_node(store, nodes, since=applied_at, until=until)
     steady_s = STEADY_S * history.traits.slow_motion
     series = []
     for writes in by_node.values():

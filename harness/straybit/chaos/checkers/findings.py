@@ -130,8 +130,13 @@ class TrialFindings:
 
     @property
     def crashed(self) -> tuple[str, ...]:
-        """The services whose process exited by itself, unless it had named a damaged file."""
+        """The services whose process exited by itself, unless it had named a damaged file.
+
+        An application may also exit when its store is away, and leave the rest to its policy.
+        """
         refusing = {rot.node for rot in self.rots if rot.has_named_damage}
+        if self.rots or any(period.is_outage for period in self.history.periods):
+            refusing.update(self.history.callers)
         exited = dict.fromkeys(exit.service for exit in self.history.exits if not exit.host)
         return tuple(service for service in exited if service not in refusing)
 

@@ -35,7 +35,7 @@ def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover]
     holders = log.layout.holders
     by_node = defaultdict(list)
     for write in sorted(log.writes, key=lambda write: write.began):
-        if write.is_ok and write.invoked >= log.layout.first_event:
+        if write.is_ok and write.node not in log.layout.proxies:
             by_node[write.node].append(write)
 
     handovers = []

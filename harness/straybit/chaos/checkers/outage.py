@@ -2,6 +2,7 @@
 
 That is the longest gap between two acknowledgements of a store, through whichever nodes.
 A shard that a fault has hit also counts by itself, because the others would hide its outage.
+So does each of the user's proxies. A write that was later lost is no success.
 While the workload pauses, nobody knows whether a write would succeed.
 """
 
@@ -9,12 +10,13 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from operator import attrgetter
 
 import msgspec
 
-from straybit.chaos.checkers.ledger import write_logs
+from straybit.chaos.checkers.ledger import check_ledger, write_logs
+from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import TrialHistory
@@ -49,15 +51,32 @@ def find_outages(history: TrialHistory) -> list[Outage]:
     outages: list[Outage] = []
     for store in write_logs(history):
         writes = sorted(store.writes, key=attrgetter("began"))
+        lost = _find_lost(history, store)
         for nodes in _groups_of_writers(history, store):
             if own := [write for write in writes if write.node in nodes]:
-                outages += _find_gaps(history, own, nodes)
+                outages += _find_gaps(history, own, nodes, lost)
     return outages
+
+
+def _find_lost(history: TrialHistory, store: StoreLog) -> set[str]:
+    """A write that only a follower lacks has not failed. The last writer is no follower."""
+    layout = store.layout
+    writers = [write.node for write in store.writes if write.is_ok and write.node in layout.writers]
+    last_writer = writers[-1] if writers else ""
+    if layout in history.topics:
+        topic = TopicFindings(layout, history.log)
+        on_all_copies = [set(topic.missing.get(node, ())) for node in layout.replicas] or [set()]
+        return topic.dropped.union(set.intersection(*on_all_copies))
+    lost = {write.key for write in check_ledger(store).lost}
+    if reading := store.audit.get(last_writer):
+        return lost.intersection([*reading.missing, *reading.unread])
+    return lost
 
 
 def _groups_of_writers(history: TrialHistory, store: StoreLog) -> list[tuple[str, ...]]:
     layout = store.layout
-    groups = [tuple(sorted({write.node for write in store.writes}))]
+    nodes = {write.node for write in store.writes}.difference(layout.proxies)
+    groups = [tuple(sorted(nodes)), *((proxy,) for proxy in layout.proxies)]
     if layout.replicates_one_log:
         hit = (node for period in history.periods if period.is_outage for node in period.services)
         groups += [layout.holders[node] for node in hit if node in layout.holders]
@@ -65,7 +84,10 @@ def _groups_of_writers(history: TrialHistory, store: StoreLog) -> list[tuple[str
 
 
 def _find_gaps(
-    history: TrialHistory, writes: Sequence[Operation], nodes: tuple[str, ...]
+    history: TrialHistory,
+    writes: Sequence[Operation],
+    nodes: tuple[str, ...],
+    lost: Collection[str],
 ) -> Iterator[Outage]:
     last_attempt = max(history.start, writes[-1].began)
     reverted = last_attempt if history.reverted is None else history.reverted
@@ -75,7 +97,8 @@ def _find_gaps(
         pauses.append((last_attempt, end))
     pauses.sort()
 
-    successes = sorted(one.ended for one in writes if one.is_ok and one.ended > history.start)
+    kept = (write for write in writes if write.is_ok and write.key not in lost)
+    successes = sorted(write.ended for write in kept if write.ended > history.start)
     marks = [history.start, *successes, math.inf]
     for began, next_success in itertools.pairwise(marks):
         ended = end if next_success == math.inf else next_success

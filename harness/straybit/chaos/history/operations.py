@@ -202,6 +202,8 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     name: str = ""
     writers: tuple[str, ...] = ()
     """The nodes that were written through."""
+    proxies: tuple[str, ...] = ()
+    """The user's balancers and poolers, through which further writes went."""
     has_no_followers: bool = False
     """Whether all of them took every write in the first round of a storm."""
     readers: tuple[str, ...] = ()

@@ -105,6 +105,8 @@ class ProbeResult(msgspec.Struct, frozen=True):
     began: float
     ended: float
     problems: tuple[str, ...] = ()
+    caller: str = ""
+    """See `HealthProbe`."""
 
 
 class ProbeRound(msgspec.Struct, frozen=True):
@@ -278,6 +280,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The machine of each service."""
     application_replicas: tuple[str, ...] | None = None
     """See `System`."""
+    callers: tuple[str, ...] = ()
+    """The services of the application that had to work again."""
     surveys: tuple[StoreSurvey, ...] = ()
     """One for each store with a driver. In a storm, they are from before its first round."""
     unsteady: tuple[str, ...] = ()

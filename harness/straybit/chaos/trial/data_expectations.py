@@ -62,7 +62,7 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
             raise InvalidTrial(f"{store.layout.why_stopped}, so expect_available cannot tell")
         availability = check_availability(history, store, until=until)
         after_s = availability.after_s
-        nodes = " or ".join(spared_nodes(history, store))
+        nodes = availability.proxy or " or ".join(spared_nodes(history, store))
         if after_s is not None and after_s > within_s:
             failure = (
                 f"writes through {nodes} kept succeeding only after {format_duration(after_s)}"

@@ -126,6 +126,10 @@ class Guard(InstrumentedSystem):
         probes = self._instruments.health_probes(is_disrupted=is_disrupted)
         return [replace(probe, run=partial(self._check_health, probe.run)) for probe in probes]
 
+    def caller_probes(self, since: float) -> Sequence[HealthProbe]:
+        """See InstrumentedSystem."""
+        return self._instruments.caller_probes(since)
+
     def _check_health(self, check: HealthCheck) -> Iterable[str]:
         return self._unless_crashed(
             lambda: self._call_for_list("steady", str, check), self._describe_exits()

@@ -95,6 +95,7 @@ class Observer:
         history, subject = self.history, self.subject
         replicas = subject.system.application_replicas
         history.application_replicas = None if replicas is None else tuple(replicas)
+        history.callers = tuple(probe.caller for probe in subject.system.caller_probes(0.0))
         history.changes_uploads = subject.system.changes_uploads
         if (uploads := subject.system.uploads) is not None:
             history.left_out = tuple(uploads.describe_left_out())

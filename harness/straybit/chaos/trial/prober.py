@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 
+from straybit.chaos.checkers.callers import stores_work_since
 from straybit.chaos.checkers.damage import excused_span
 from straybit.chaos.checkers.full_copies import has_unread_copy
 from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
@@ -20,7 +21,12 @@ from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.full_copies import await_receipts
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.trial.workload_probes import find_lag, symptom_probes, write_probes
+from straybit.chaos.trial.workload_probes import (
+    find_lag,
+    proxy_probes,
+    symptom_probes,
+    write_probes,
+)
 from straybit.waiting import waiting_for
 
 PROBLEM_TIMEOUT_S = 10.0
@@ -204,7 +210,16 @@ class Prober:
     def check_recovered(self) -> tuple[str, ...]:
         """Run one round of all probes, and return its problems."""
         probes = self._with_state([*self._health_probes(), *self._extra])
+        probes += self._caller_probes()
         return self._run_round(probes, always_state=self._counts_passing_damage())
+
+    def _caller_probes(self) -> list[HealthProbe]:
+        """These come last, so that a failure of theirs shows that the stores work."""
+        system = self._subject.system
+        since = stores_work_since(self._history)
+        probes = [*proxy_probes(self._observer), *system.caller_probes(since)]
+        is_incomplete = bool(probes) and (self._observer.cut_off() or self._subject.stopped())
+        return [] if is_incomplete or system.has_tests_own_probe else probes
 
     def check_health(self) -> tuple[str, ...]:
         """Run one round without the state, and return its problems."""
@@ -289,7 +304,7 @@ class Prober:
                 continue
             began = self._clock.now()
             lines = tuple(map(str, probe.run()))
-            results.append(ProbeResult(probe.name, began, self._clock.now(), lines))
+            results.append(ProbeResult(probe.name, began, self._clock.now(), lines, probe.caller))
             problems += lines
         self._history.probes.append(ProbeRound(stage or self._observer.stage, tuple(results)))
         self._observer.fetch_probe_requests()

@@ -10,8 +10,9 @@ from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.history.records import WORKLOAD_PROBE, WRITE_PROBE
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.workload.capabilities import SpotChecker, TrafficProbe
+from straybit.chaos.workload.capabilities import SpotChecker, TrafficProbe, ValueWriter
 from straybit.chaos.workload.kind_probe import find_unmet
+from straybit.chaos.workload.proxies import find_refusal
 
 
 def symptom_probes(observer: Observer) -> list[HealthProbe]:
@@ -37,6 +38,15 @@ def write_probes(observer: Observer) -> list[HealthProbe]:
         return [about_store(observer.history, workload.layout.name, line) for line in problems]
 
     return [HealthProbe(WRITE_PROBE, partial(refusals, one)) for one in _probing(observer)]
+
+
+def proxy_probes(observer: Observer) -> list[HealthProbe]:
+    """Return the probes that pass once the user's proxies lead to a node that takes writes."""
+    return [
+        HealthProbe(WRITE_PROBE, partial(find_refusal, workload.values, proxy), caller=proxy)
+        for workload in ValueWriter.among(_probing(observer))
+        for proxy in workload.layout.proxies
+    ]
 
 
 def _probing(observer: Observer) -> list[TrafficProbe]:

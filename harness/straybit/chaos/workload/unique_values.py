@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 
 from straybit.chaos.checkers.readings import Reading, StoreLog
-from straybit.chaos.history.operations import Operation, StoreLayout
+from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.workload.kind_probe import Attempt
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.stores.store import Store
@@ -25,7 +25,7 @@ class UniqueValues(ABC):
     """What further uploads carry, if the store has a choice."""
 
     @abstractmethod
-    def write(self, node: str) -> Attempt:
+    def write(self, node: str, stage: TrialStage = TrialStage.FAULT) -> Attempt:
         """Write a new value through a node."""
 
     @abstractmethod

@@ -85,13 +85,13 @@ def without_optional(messages: Sequence[CapturedMessage]) -> Sequence[CapturedMe
 
 def pair_messages(messages: Iterable[CapturedMessage]) -> list[CapturedCall]:
     """Return the calls of one connection, given its messages in their order."""
-    pairing = _Pairing()
+    pairing = Pairing()
     for message in messages:
         pairing.add(message)
     return pairing.calls
 
 
-class _Pairing:
+class Pairing:
     """The calls of one connection so far."""
 
     def __init__(self) -> None:
@@ -102,6 +102,7 @@ class _Pairing:
         self._deliveries: dict[Hashable, CapturedCall] = {}
 
     def add(self, message: CapturedMessage) -> None:
+        """Put the next message into its call."""
         key = message.identity if message.part.key is None else message.part.key
         if message.direction is Direction.UP:
             self._add_request(message, key)

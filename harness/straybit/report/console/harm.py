@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from straybit.chaos.checkers.callers import find_failed_caller
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
@@ -13,6 +14,12 @@ from straybit.chaos.checkers.keys.logs import hot_key_logs
 from straybit.journal.data_checks import DataCheck
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.wording import in_stores, join_phrases, name_faults
+
+_OF_CALLERS = {
+    Risk.NO_FAILOVER: "another node took over, but {} did not follow in time",
+    Risk.LATE_RECOVERY: "the store had recovered, but {} took longer than the budget",
+    Risk.NO_RECOVERY: "the store had recovered, but {} did not work again",
+}
 
 
 def summarize_harm(findings: TrialFindings, risks: Collection[Risk]) -> str:
@@ -74,6 +81,9 @@ def _describe_loss(findings: TrialFindings) -> str:
 
 
 def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
+    callers = {risk: find_failed_caller(findings.history, risk) for risk in risks}
+    yield from (_OF_CALLERS[risk].format(caller) for risk, caller in callers.items() if caller)
+    risks = [risk for risk in risks if not callers[risk]]
     if Risk.CRASH in risks:
         yield f"{', '.join(findings.crashed)} crashed{_where(findings, Risk.CRASH)}"
     if Risk.NO_FAILOVER in risks:

@@ -54,6 +54,8 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     kept_logs: str = ""
     untested: dict[str, str] = {}
     """The services that no test of its target can hit, each with the reason."""
+    not_tested: tuple[str, ...] = ()
+    """What its module and its target say is not tested."""
 
 
 def records_of(trials: Sequence[Trial]) -> dict[Trial, records.Trial]:

@@ -102,6 +102,11 @@ class SuiteView:
         return ""
 
     @property
+    def not_tested(self) -> list[str]:
+        """A line for each gap."""
+        return [gap for test in self.result.tests for gap in test.not_tested]
+
+    @property
     def notes(self) -> list[str]:
         """Sentences about the user's own data, slow motion and repeated attempts."""
         notes = [f"{note[0].upper()}{note[1:]}." for note in notes_on_own_data(self._checks)]

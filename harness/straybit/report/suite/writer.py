@@ -15,6 +15,7 @@ from straybit.disk import naming_errors
 from straybit.journal import records
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.suite import ERROR, FAILED, INTERRUPTED, RERUN, status_rank
+from straybit.report.suite.gaps import list_gaps
 from straybit.report.suite.story import ReportedTest
 from straybit.report.write import REPORTS, write_reports
 
@@ -33,6 +34,8 @@ class SuiteJournal:
         for number, id_ in enumerate(ids):
             self._unfinished[id_].append(number)
         self._trial_count = 0
+        self.not_tested: dict[str, None] = {}
+        """The gaps of all tests so far, in order."""
         self._descriptions: list[dict[str, Any]] = []
         self._error: OSError | None = None
         try:
@@ -82,6 +85,9 @@ class SuiteJournal:
         numbers = self._unfinished[test.test]
         first_trial = self._trial_count
         self._trial_count += len(test.trials)
+        gaps = dict.fromkeys(list_gaps(test, results) if uses_straybit else ())
+        new_gaps = tuple(gap for gap in gaps if gap not in self.not_tested)
+        self.not_tested |= gaps
         record = records.SuiteTest(
             id=test.test,
             status=status,
@@ -101,6 +107,7 @@ class SuiteJournal:
             log=test.log,
             storms=test.storms,
             kept_logs=test.kept_logs and os.path.relpath(test.kept_logs, self._folder),
+            not_tested=new_gaps,
         )
         self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)
         self._store_histories(test, round_histories)

@@ -16,7 +16,6 @@ from typing import Self
 
 from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.stores.broker import LogReader
-from straybit.stores.kafka.contents import read_topic
 from straybit.stores.own_data.contents import (
     DatasetReader,
     Parts,
@@ -36,6 +35,7 @@ from straybit.stores.driver import FollowerError, LoginError, ServerError, T, be
 from straybit.stores.kafka import requests
 from straybit.stores.kafka.channel import MECHANISMS, Channel, supported_among
 from straybit.stores.kafka.consumer import GroupMember, require_fitting_library
+from straybit.stores.kafka.contents import read_topic
 from straybit.stores.kafka.directory import (
     IDENTITIES,
     NOT_REGISTERED,
@@ -64,6 +64,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader, DatasetReader
     settings_type = KafkaSettings
     item_noun = "message"
     only_leaders_write = True
+    takes_proxies = False
     kinds = LOG_KINDS
     server_errors = (ServerError, errors.BrokerResponseError)
 

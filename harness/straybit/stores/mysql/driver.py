@@ -191,8 +191,8 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"], DatasetRe
     # -- the node ----------------------------------------------------------------------------------
 
     def require_leader(self) -> None:
-        """See LeaderQuery."""
-        if self._sources() or self.ask("SELECT @@read_only").rows[0][0] not in (0, "OFF"):
+        """See LeaderQuery. A proxy may send any SELECT to a replica, so this uses SHOW."""
+        if self._sources() or self.ask("SHOW VARIABLES LIKE 'read_only'").rows[0][1] != "OFF":
             raise FollowerError("it is a replica")
 
     def find_limits(self) -> Iterator[Limit]:

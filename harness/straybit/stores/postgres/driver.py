@@ -146,7 +146,7 @@ class PostgresDriver(
             application_name="straybit",
         )
         self._cleanup.callback(connection.close)
-        if settings.synchronous_commit != DEFAULT:
+        if settings.synchronous_commit != DEFAULT and not self.node.is_proxy:
             connection.run(f"SET synchronous_commit = '{settings.synchronous_commit}'")
         return connection
 
@@ -159,7 +159,9 @@ class PostgresDriver(
         return _field_of(error, "M") or super()._explain(error)
 
     def ask(self, sql: str) -> SqlResult:
-        """See SqlDriver."""
+        """See SqlDriver. Behind a pooler, a setting must end with its transaction."""
+        if self.node.is_proxy and (level := self.settings.synchronous_commit) != DEFAULT:
+            sql = f"SET LOCAL synchronous_commit = '{level}'; {sql}"
         with self._request() as connection:
             rows = connection.run(sql)
             return SqlResult(rows or (), connection.row_count)
@@ -183,7 +185,7 @@ class PostgresDriver(
         """See Driver."""
         if not self.ask("SELECT has_schema_privilege(current_schema(), 'CREATE')").rows[0][0]:
             raise LoginError("this user may not create a table in that database")
-        if port := self.settings.patroni_port:
+        if (port := self.settings.patroni_port) and not self.node.is_proxy:
             patroni.is_synchronous(self.node.address_of(port), self.timeout_s)
 
     def require_leader(self) -> None:

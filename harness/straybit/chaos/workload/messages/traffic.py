@@ -67,7 +67,7 @@ class Producers:
 
     def start(self, pacer: Pacer) -> None:
         """Start them, or start them again after a pause."""
-        for node in self._topic.layout.writers:
+        for node in (*self._topic.layout.writers, *self._topic.layout.proxies):
             pacer.repeat(partial(self._send, node), after_s=0)
 
     @contextmanager

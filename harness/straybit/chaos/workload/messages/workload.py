@@ -31,6 +31,7 @@ from straybit.chaos.workload.protocol import (
     Owed,
     layout_for_next_round,
 )
+from straybit.chaos.workload.proxies import admit_proxies
 from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.stores.connection import Kind
 from straybit.chaos.workload.stores.store import Store
@@ -66,6 +67,7 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         layout.readers = tuple(node for node in layout.readers if node not in opening.cut_off)
         try:
             seed(workload.topic, workload._consumers, opening.timeout_s)
+            admit_proxies(workload.topic, timeout_s=opening.timeout_s, cut_off=opening.cut_off)
         except BaseException:
             workload.stop()
             raise

@@ -53,9 +53,8 @@ class SteadyKeys:
         if self._is_cheap:
             slow_s, max_in_flight = CHEAP_SLOW_WRITE_S, CHEAP_WRITES_IN_FLIGHT
         self._slow_s = max(slow_s, SLOW_WRITE_FACTOR * quickest_s)
-        self._writers = {
-            node: pacer.lane(max_in_flight) for node in keys.layout.writers if node in nodes
-        }
+        writers = (*keys.layout.writers, *keys.layout.proxies)
+        self._writers = {node: pacer.lane(max_in_flight) for node in writers if node in nodes}
         self._readers = {node: pacer.lane(1) for node in keys.path.readers if node in nodes}
         self._last_fault_at = -math.inf
 
@@ -83,7 +82,7 @@ class SteadyKeys:
         hangs_if_begun_by = min(self._last_fault_at, now - self._slow_s)
         for node, lane in self._writers.items():
             is_due = all(began <= hangs_if_begun_by for began in lane.in_flight)
-            if is_due and node in self._keys.store.nodes:
+            if is_due and node in (*self._keys.store.nodes, *self._keys.layout.proxies):
                 lane.start(partial(self._keys.write, node), now)
 
     def _read_recent(self, node: str) -> None:

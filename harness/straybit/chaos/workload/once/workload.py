@@ -37,6 +37,7 @@ from straybit.chaos.workload.protocol import (
     Owed,
     on_each,
 )
+from straybit.chaos.workload.proxies import admit_proxies
 from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.stores.store import Store
 
@@ -78,6 +79,7 @@ class WriteOnce(ValueWriter, TrafficProbe, SpotChecker, Rusher, MemberFollower, 
         keys.readers = tuple(one for one in keys.path.readers if one not in opening.cut_off)
         seed(keys, opening.timeout_s)
         adopt_oldest_writes(keys)
+        admit_proxies(keys, timeout_s=opening.timeout_s, cut_off=opening.cut_off)
         workload._times_full = store.quota.times_full  # earlier trials may have filled it
         return [workload]
 
@@ -125,7 +127,7 @@ class WriteOnce(ValueWriter, TrafficProbe, SpotChecker, Rusher, MemberFollower, 
             if self._bursts is not None:
                 self._bursts.start(pacer, nodes)
 
-        send_through(self.store.nodes)
+        send_through([*self.store.nodes, *self.layout.proxies])
         self._send_through = send_through
 
     def admit(self, node: str) -> Newcomer | None:

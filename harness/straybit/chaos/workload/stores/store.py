@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Collection, Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager, closing
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Protocol
 
@@ -31,6 +31,16 @@ class DataWatch(Protocol):
 
         With `only`, it reads those datasets, and repeats its last answer about the others.
         """
+
+
+@dataclass(eq=False)
+class UsersProxy:
+    """A balancer or a pooler in front of a store."""
+
+    name: str
+    has_worked: bool = False
+    why_left_out: str = ""
+    """Why a trial has done without it, although it had worked earlier."""
 
 
 @dataclass(eq=False)
@@ -110,6 +120,8 @@ class Store:
     """What the user must check if a path does not work, by its kind of read."""
     survey: Callable[[Collection[str]], StoreSurvey | None] = lambda _: None
     """Asks its drivers about themselves, apart from the given nodes."""
+    proxies: Sequence[UsersProxy] = ()
+    """`connect` takes their names, too."""
     watch_own_data: Callable[[Collection[str]], DataWatch | None] = lambda _: None
     """Reads the datasets of the last survey, apart from the given nodes, if the user wants that."""
     adapt: Callable[[Collection[str]], None] = lambda _: None
@@ -150,7 +162,12 @@ class Store:
     def connection(
         self, node: str, timeout_s: float | None = None
     ) -> AbstractContextManager[Connection]:
-        """Return a context manager that lends a connection to a node."""
+        """Return a context manager that lends a connection to a node.
+
+        A proxy chooses a node for each connection, so only a new one shows its current choice.
+        """
+        if any(proxy.name == node for proxy in self.proxies):
+            return closing(self.connect(node, timeout_s or self.timeout_s))
         return self._pool.lend(node, timeout_s or self.timeout_s)
 
     def review_room(self) -> str:

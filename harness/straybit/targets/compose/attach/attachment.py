@@ -51,7 +51,8 @@ class Attachment:
         self._naming = threading.Lock()
         self.used: set[ComposeLink] = set()
         """The links that have had a connection."""
-        self._bypassed: set[ComposeLink] = set()
+        self.bypassed: set[ComposeLink] = set()
+        """The links that have had a connection from before the proxies."""
         self._translated: set[ComposeLink] = set()
         self._gaps: set[str] = set()
         self.is_closed = False
@@ -173,7 +174,7 @@ class Attachment:
 
     def callers(self) -> list[str]:
         """See ApplicationProxies."""
-        links = self.used | self._bypassed
+        links = self.used | self.bypassed
         callers = {link.caller for link in links} - {TEST}
         return [service for service in callees_first(links) if service in callers]
 
@@ -196,7 +197,7 @@ class Attachment:
         for sidecar, routes in self.sidecars.ask_each("direct"):
             for address, port, count in routes:
                 counts[ComposeLink(self._caller_at(address), sidecar.service, port)] += count
-        self._bypassed |= counts.keys()
+        self.bypassed |= counts.keys()
         return counts
 
     def close_proxied(self, only: Collection[str] | None = None) -> Counter[ComposeLink]:

@@ -147,8 +147,10 @@ class Reconnection:
         self._attachment.close()
         if not self._was_running:
             return
+        without_store = self._services.fragile.union(map(service_of, self._services.stalled))
         self._services.restarts.restart_services(
-            self._fragile & _callers(closing), "it does not survive a closed connection"
+            (self._fragile & _callers(closing)) | without_store,
+            "it does not survive a closed connection",
         )
         is_known_to_cope = not self._failures and closing.keys() <= self._closed.keys()
         if _callers(closing) - self._fragile and not is_known_to_cope:

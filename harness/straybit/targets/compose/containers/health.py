@@ -42,7 +42,12 @@ class ContainerHealth:
         """A node that is meant to be healthy counts even if it has exited before the first test."""
         services = self._services
         names = dict.fromkeys([*self._first_names, *services.names, *services.hints.healthy])
-        return [name for name in names if name not in services.leaving]
+        return [name for name in names if self._counts(name)]
+
+    def _counts(self, name: str) -> bool:
+        """The `callers` have probes of their own, which come after those of the stores."""
+        services = self._services
+        return name not in services.leaving and service_of(name) not in services.hints.callers
 
     def _driver_of(self, name: str) -> Callable[[], str] | None:
         has_own_command = service_of(name) in self._services.hints.healthy
@@ -53,7 +58,7 @@ class ContainerHealth:
         lines = []
         for name in self._services.names:
             status = self._services.status(name)
-            if status != "running" and name not in self._services.leaving:
+            if status != "running" and self._counts(name):
                 lines.append(f"{name} is {status}")
         return lines
 

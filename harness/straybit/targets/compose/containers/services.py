@@ -72,6 +72,10 @@ class ComposeServices(ComposeContainers):
         """The output of each container's `state` command after a baseline run."""
         self.processes: dict[str, list[str]] = {}
         """The command lines in each container."""
+        self.fragile: set[str] = set()
+        """The callers of stores that need a restart after a closed connection."""
+        self.stalled: set[str] = set()
+        """The containers that have not worked since the last fault of their store."""
         self.shells = ContainerShells(application.engine, self, self.limits)
         self.restarts = Restarts(self, proxies, say)
         self.routes = NodeRoutes(self, lambda: proxy_image(application.engine, lambda _: None))
@@ -125,6 +129,11 @@ class ComposeServices(ComposeContainers):
                 f"the containers in the same namespaces need a restart. {error}"
             ) from None
         self.restarts.restart_services(restart, "the test keeps failing")
+
+    def restart_fragile(self, service: str) -> None:
+        """Restart a service that has lost its store, if that is allowed, and again at the end."""
+        self.fragile.add(service)
+        self.restarts.restart_services([service], "it has not recovered from a closed connection")
 
     def kill_service(self, service: str) -> None:
         """Kill the running containers of a service, as `kill` does. `revive` starts them again."""

@@ -51,7 +51,12 @@ def without_services(hints: Hints, services: Collection[str]) -> Hints:
     stores = {
         name: one for name, one in hints.stores.items() if set(one.nodes).isdisjoint(services)
     }
-    return replace(hints, stores=stores, **changes)
+    callers = {
+        name: caller
+        for name, caller in hints.callers.items()
+        if name not in services and caller.requests.keys() <= stores.keys()
+    }
+    return replace(hints, stores=stores, callers=callers, **changes)
 
 
 def is_worth_starting(rest: Hints) -> bool:

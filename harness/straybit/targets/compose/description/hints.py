@@ -16,7 +16,8 @@ from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
 from straybit.stores.settings import StoreSettings
-from straybit.targets.compose.description import forms, stores
+from straybit.targets.compose.description import callers, forms, stores
+from straybit.targets.compose.description.callers import CallerHint
 from straybit.targets.compose.description.errors import DescriptionError, shown, unknown_key
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
@@ -88,6 +89,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `stores` has the stores that straybit has a driver for, by their names.
     `copy_mounts` has the mount points of each service whose folders are replaced by copies.
     `add_volumes` has the folders of each service that get a temporary volume, if they have none.
+    `callers` has the services of the application that must work again after a fault.
     With `only_checks`, other complaints in a log are no detections, even without any `checks`.
     """
 
@@ -116,6 +118,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     stores: dict[str, StoreSettings] = {}
     copy_mounts: dict[str, tuple[str, ...]] = {}
     add_volumes: dict[str, tuple[str, ...]] = {}
+    callers: dict[str, CallerHint] = {}
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -185,6 +188,7 @@ _EXAMPLES = {
     "stores": stores.EXAMPLE,
     "copy_mounts": "{db: [/data]}",
     "add_volumes": "{db: [/data]}",
+    "callers": callers.EXAMPLE,
 }
 """The form of each key's value, for error messages."""
 
@@ -198,6 +202,7 @@ _OTHER_KEYS_BY_SERVICE = (
     "may_restore",
     "copy_mounts",
     "add_volumes",
+    "callers",
 )
 """The keys that name services, apart from commands and `stores`."""
 
@@ -254,6 +259,7 @@ def _combine(model: Model, overrides: Hints) -> Hints:
         stores=stores.with_services(in_file.stores, groups),
         copy_mounts=_points_by_service(in_file.copy_mounts, groups),
         add_volumes=_points_by_service(in_file.add_volumes, groups),
+        callers=_by_service(in_file.callers, groups),
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
@@ -348,6 +354,8 @@ def _validate(hints: Hints, model: Model) -> None:
     _validate_patterns(hints)
     _require_pairs(hints)
     for mistake in stores.find_mistakes(hints.stores, hints.groups, model["services"]):
+        raise mistake
+    for mistake in callers.find_mistakes(hints.callers, hints.stores):
         raise mistake
 
     names_by_key: dict[str, Iterable[str]] = {**hints.commands, "stores": hints.driven}

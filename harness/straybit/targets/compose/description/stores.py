@@ -117,3 +117,11 @@ def _find_problems(
     for service in store.port if isinstance(store.port, dict) else ():
         if service not in store.nodes:
             yield f".port names {shown(service)}, which is none of its `nodes`."
+    if store.proxies and not driver_for(store.kind).takes_proxies:
+        yield f".proxies cannot work: the clients of {store.kind} connect to each node themselves."
+    for service in store.proxies:
+        if service in store.nodes:
+            yield f".proxies names {shown(service)}, which is one of its `nodes`."
+        elif service not in services:
+            suggestion = suggest_alternatives(service, list(services), "there are")
+            yield f".proxies: there is no service {shown(service)!r}; {suggestion}"

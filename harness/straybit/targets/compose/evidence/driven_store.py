@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -21,7 +22,7 @@ from straybit.chaos.workload.stores.limits import Limit
 from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.stores.pool import ConnectionPool
 from straybit.chaos.workload.stores.room import Room
-from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
+from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store, UsersProxy
 from straybit.quoting import gate
 from straybit.stores.capabilities import CandidacyQuery, Flusher, LateSaver, LogDriver
 from straybit.stores.catalog import driver_for, facts_for
@@ -74,6 +75,9 @@ class DrivenStore:
             if not (replicas := services.replicas_of(service)):
                 raise TargetError(f"stores.{name}: {service} is not running. Start it.")
             containers += replicas
+        for service in settings.proxies.keys() - set(services.names):
+            raise TargetError(f"stores.{name}.proxies: {service} is not running. Start it.")
+        self.proxies = list(map(UsersProxy, settings.proxies))
         self._sources: dict[str, LoginSource] = {}
         self.use(containers, settings)
 
@@ -104,6 +108,16 @@ class DrivenStore:
             execute=partial(self._execute, container),
             identity=b"\n".join(self._read_identity(container, settings)),
         )
+
+    @property
+    def nodes(self) -> list[StoreNode[Any]]:
+        """Its servers."""
+        return self._run.nodes
+
+    def node_behind(self, proxy: str, port: int) -> StoreNode[Any]:
+        """Return whichever node a port of the user's proxy leads to."""
+        address = partial(self._services.routes.current, proxy, port)
+        return replace(self.nodes[0], name=proxy, address=address, is_proxy=True, incarnation=int)
 
     def _execute(self, container: str, command: str, timeout_s: float) -> str:
         try:
@@ -142,6 +156,8 @@ class DrivenStore:
             yield bytes(content)
 
     def _connect(self, node: str, timeout_s: float) -> _Driver:
+        if port := self.settings.proxies.get(node):
+            return self._driver(self.node_behind(node, port), timeout_s)
         if node not in self._nodes:
             raise ConnectionRefusedError(f"{node} has retired")
         return self._driver(self._nodes[node], timeout_s)
@@ -243,6 +259,7 @@ class DrivenStore:
             reads_own_logs=True,
             survey=self._data.survey,
             watch_own_data=self._data.watch,
+            proxies=self.proxies,
             adapt=self._data.adapt,
         )
         store.log = self._log_of(store)

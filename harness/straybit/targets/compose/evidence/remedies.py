@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.checkers.callers import find_failed_caller
 from straybit.chaos.checkers.culprits import nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
@@ -17,6 +18,7 @@ from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import Diagnosis, TrialHistory
 from straybit.stores.facts import KnownStore
 from straybit.stores.roles import store_in
+from straybit.targets.compose.evidence.caller_advice import explain_caller
 from straybit.targets.compose.evidence.causes import StoreCase
 from straybit.targets.compose.evidence.own_data_advice import OwnDataAdvice
 from straybit.targets.compose.network.traffic import without_port
@@ -51,6 +53,11 @@ def explain_history(
     groups: Mapping[str, Sequence[str]],
 ) -> Iterator[str]:
     """Explain the harm in each known store that has shown some. `processes` are by container."""
+    callers = {risk: find_failed_caller(history, risk) for risk in risks}
+    for caller in dict.fromkeys(filter(None, callers.values())):
+        yield from explain_caller(history, caller)
+    risks = [risk for risk in risks if not callers[risk]]
+
     findings = TrialFindings(history)
     owners = stores_by_service(history)
     for name, own_risks in _risks_by_store(findings, risks).items():

@@ -50,6 +50,11 @@ _STORES_PURPOSE = (
     "straybit's drivers write, read, and ask for the leader and the health. A value with $$ is "
     "looked up in the node's container. Make the settings with a comment match your application."
 )
+_PROXIES_PURPOSE = "Some writes go through these ports. Remove one that is only meant for reads."
+_CALLERS_PURPOSE = (
+    "After each fault, a store must answer these requests of your services again. Their "
+    "`healthcheck` must pass, too, and any `get`."
+)
 _OWN_DATA_PURPOSE = (
     "Reads your data before and after each trial. To leave a cache out: exempt: [NAME]"
 )
@@ -214,6 +219,7 @@ class DescriptionDraft:
         """Return the file. `compose_file` is the path from its folder."""
         sections = {
             "stores": self._store_lines(),
+            "callers": self._caller_lines(),
             "groups": self._group_lines(),
             "s3": self._s3_lines(),
             **{key: self._command_lines(key) for key in self._entries},
@@ -234,6 +240,36 @@ class DescriptionDraft:
             yield from _comment(store.error, indent="  ")
             yield f"  {_scalar(name)}:"
             yield from (f"    {line}" for line in _setting_lines(store))
+
+    def _caller_lines(self) -> Iterator[str]:
+        names = {store.settings.nodes[0]: name for name, store in self._stores.items()}
+        if callers := {name: one for name, one in self._seen.callers.items() if one.requests}:
+            yield from _comment(_CALLERS_PURPOSE)
+            yield "callers:"
+        for service, caller in callers.items():
+            pairs = (
+                f"{_scalar(names[node])}: {_sequence(kinds)}"
+                for node, kinds in caller.requests.items()
+            )
+            yield f"  {_scalar(service)}:"
+            yield f"    requests: {{{', '.join(pairs)}}}"
+            if caller.get:
+                yield f"    get: {_scalar(caller.get)}"
+        yield from (f"# {line}" for line in self.untested_callers())
+
+    def untested_callers(self) -> Iterator[str]:
+        """Yield lines about the services without a check, and about how to give them one."""
+        untested = {name: one for name, one in self._seen.callers.items() if not one.requests}
+        for service, caller in untested.items():
+            yield f"{service} is not tested: {caller.why_untested}."
+        if not untested:
+            return
+        service, store = _scalar(min(untested)), _scalar(next(iter(self._stores)))
+        yield "To test it, name a request that reaches the store, in the description:"
+        yield f"  callers: {{{service}: {{get: 8000/orders, requests: {{{store}: [read]}}}}}}"
+        yield "To check the data that passes through it, too, add your own commands:"
+        yield f"  write: {{{service}: 'curl -fsS -d id=$$ID localhost:8000/orders'}}"
+        yield f"  read: {{{service}: 'curl -fsS localhost:8000/orders'}}"
 
     def _group_lines(self) -> Iterator[str]:
         """A store is a group by itself."""
@@ -322,13 +358,15 @@ def _setting_lines(store: TriedStore) -> Iterator[str]:
     for name, value in values.items():
         if name in settings.followers:
             yield from _comment(_explain_auto(store, name))
+        if name == "proxies" and value:
+            yield from _comment(_PROXIES_PURPOSE)
         if name == "check_own_data":
             yield from _comment(_OWN_DATA_PURPOSE)
         if choices := settings.durability.get(name):
             yield f"{name}: {_scalar(value)}  # {choices}"
         elif isinstance(value, tuple) and value:
             yield f"{name}: {_sequence(value)}"
-        elif isinstance(value, dict):
+        elif isinstance(value, dict) and value:
             pairs = (f"{_scalar(service)}: {port}" for service, port in value.items())
             yield f"{name}: {{{', '.join(pairs)}}}"
         elif value not in (None, defaults[name]):

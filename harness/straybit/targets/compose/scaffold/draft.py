@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.workload.stores.connection import Kind
+from straybit.quoting import gate
 from straybit.stores.catalog import driver_for
 from straybit.stores.facts import RECOVERY_BUDGET_S, DataFiles, FailoverMode
 from straybit.targets.compose.network.node_names import NodeNames
@@ -63,6 +64,7 @@ class SuiteDraft:
                 self._add_message(cluster)
                 self._add_write(cluster)
         self._add_for_others()
+        self.omissions += [line for store in seen.stores for line in store.unused_proxies]
         self.omissions += [
             f"No test for {name}: it has exited with an error." for name in seen.failed
         ]
@@ -88,7 +90,13 @@ class SuiteDraft:
         tests = "\n".join(functions)
         imports = "import pytest\n\n" if "pytest." in tests else ""
         faults = ", ".join(name for name in templates.FAULTS if re.search(rf"\b{name}[(\]]", tests))
-        return f"{templates.HEAD}\n{imports}from straybit import {faults}\n\n{tests}"
+        head = f"{templates.HEAD}\n{imports}from straybit import {faults}\n"
+        return f"{head}{self._omissions_source()}\n{tests}"
+
+    def _omissions_source(self) -> str:
+        texts = (json.dumps(gate.mask(line), ensure_ascii=False) for line in self.omissions)
+        lines = "".join(f"    {text},\n" for text in texts)
+        return templates.NOT_TESTED.format(lines=lines) if lines else ""
 
     def _add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
         subject = f"{self._name_of(cluster)} {part}".strip()
@@ -150,16 +158,21 @@ class SuiteDraft:
         node = _node_source(victim, leader)
         victims = self._with_command("leader", cluster) if leader else [service_of(victim)]
 
+        failover = seen.failover_of(cluster)
+        is_alone = has_peers and len(seen.nodes_of(cluster.services)) == 1
+        fails_over = failover and not is_alone and (leader or not failover.has_leader)
+
         outage = None
         if refusals := [seen.unkillable[name] for name in victims if name in seen.unkillable]:
             self._omit("a kill", cluster, refusals[0])
         else:
-            outage = {"node": node, "fault": "Kill(node)", "wait": f"trial.watch({KILL_S})"}
+            wait = templates.AWAIT_SUCCESSOR if fails_over else f"trial.watch({KILL_S})"
+            outage = {"node": node, "fault": "Kill(node)", "wait": wait}
             self._add(templates.KILL_TEST, cluster, **outage)
 
-        if has_peers and len(seen.nodes_of(cluster.services)) == 1:
+        if is_alone:
             self._omit("a partition", cluster, "it has no peers")
-        elif (failover := seen.failover_of(cluster)) and (leader or not failover.has_leader):
+        elif failover and fails_over:
             # A leader that still reaches its coordinator stays the leader.
             fault = "Isolate(node)" if failover.lease_s else self._cut_from_peers(cluster)
             outage = {"node": node, "fault": fault, "wait": templates.AWAIT_FAILOVER}

@@ -29,6 +29,8 @@ from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.evidence.driven_survey import describe_gaps
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.scaffold.listeners import ports_to_try
+from straybit.targets.compose.scaffold.neighbours import Neighbours
+from straybit.targets.compose.scaffold.proxy_tryout import ProxyTryout
 from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
 from straybit.targets.compose.scaffold.seen import TriedStore
 from straybit.targets.compose.session import Say
@@ -102,6 +104,16 @@ class DriverTryout:
             candidates=driven.count_candidates(),
             why_no_copy_test=driven.why_no_copy_test(),
         )
+
+    def try_proxies(self, tried: TriedStore, neighbours: Neighbours) -> TriedStore:
+        """Add the proxies in front of a store to a result of `try_cluster`."""
+        _, driven = self._tried[tuple(sorted(tried.settings.nodes))]
+        if driven is None or tried.error:
+            return tried
+        tried = ProxyTryout(driven, neighbours).add_to(tried)
+        for service, port in tried.settings.proxies.items():
+            self._say(f"Found {service}:{port} in front of {driven.name}.")
+        return tried
 
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""

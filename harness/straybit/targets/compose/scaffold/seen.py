@@ -52,6 +52,20 @@ class TriedStore:
     is_forming: bool = False
     """Whether a server has answered that its cluster is not ready."""
     survey: StoreSurvey | None = None
+    fronts: Sequence[str] = ()
+    """The other services that speak its protocol."""
+    unused_proxies: Sequence[str] = ()
+    """A sentence for each of those that gets no writes."""
+
+
+@dataclass(frozen=True)
+class TriedCaller:
+    """See `CallerHint`. The stores of `requests` are given by their first nodes."""
+
+    requests: Mapping[str, tuple[str, ...]]
+    get: str = ""
+    why_untested: str = ""
+    """The reason, if there are no `requests`."""
 
 
 @dataclass(frozen=True)
@@ -81,6 +95,7 @@ class SeenApplication:
     commands: Mapping[str, Mapping[str, TriedCommand]] = field(default_factory=dict)
     """The commands of known stores, by key and service."""
     stores: Sequence[TriedStore] = ()
+    callers: Mapping[str, TriedCaller] = field(default_factory=dict)
     s3: Mapping[str, TriedEndpoint] = field(default_factory=dict)
     with_healthcheck: Collection[str] = ()
     """The services whose `healthcheck` has passed."""

@@ -6,6 +6,11 @@ HEAD = '''\
 Wrong or lost data fails any of these tests, without an assertion.
 """
 '''
+NOT_TESTED = """
+# Each run ends with these lines. Remove one once you have written its test, or need none.
+straybit_not_tested = [
+{lines}]
+"""
 MD5_TEST = """
 def test_md5_rejects_a_changed_upload{suffix}(cluster):
     fault = {fault}
@@ -60,6 +65,7 @@ def test_a_failover_loses_nothing{suffix}(cluster):
 LOG_PROMISES = """\
     # If your application relies on them, add trial.expect_no_duplicates(), trial.expect_in_order()
 """
+AWAIT_SUCCESSOR = "trial.expect_available()  # it stays dead until another node takes writes"
 AWAIT_FAILOVER = """\
 trial.expect_available()  # another node takes writes, within the budget `recovered`
         trial.watch(3)"""

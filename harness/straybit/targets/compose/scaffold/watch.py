@@ -11,6 +11,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.errors import TargetError
 from straybit.stores.roles import RoleMatch, store_in
+from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.programs import await_first_start
@@ -19,8 +20,10 @@ from straybit.targets.compose.description.hints import Hints, S3Hint
 from straybit.targets.compose.evidence.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold import s3_tryout
+from straybit.targets.compose.scaffold.caller_tryout import CallerTryout
 from straybit.targets.compose.scaffold.disk_survey import DiskSurvey
 from straybit.targets.compose.scaffold.driver_tryout import DriverTryout, driven_services
+from straybit.targets.compose.scaffold.neighbours import Neighbours
 from straybit.targets.compose.scaffold.recognition import (
     RETRY_INTERVAL_S,
     START_TIMEOUT_S,
@@ -29,6 +32,7 @@ from straybit.targets.compose.scaffold.recognition import (
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
     SeenCluster,
+    TriedCaller,
     TriedEndpoint,
     TriedStore,
     calls_in,
@@ -119,13 +123,14 @@ class _Watch:
             self._say(f"Looking again, because {', '.join(sorted(late))} started late.")
             self._try_nodes()
         s3 = self._try_s3()
-        self._host.recognise()
+        self._host.learn_links()
         links = self._links()
         messages = self._host.links.seen_messages()
         known = known_clusters(self._matches, links)
         for cluster in known:
             self._tryout.try_cluster(cluster)
-        stores = self._try_stores(known)
+        stores, callers = self._try_neighbours(self._try_stores(known))
+        self._host.proxy.reset()
         self._services.list_processes()
         seen = SeenApplication(
             hints=self._hints,
@@ -137,6 +142,7 @@ class _Watch:
             known=known,
             commands=self._tryout.results(),
             stores=stores,
+            callers=callers,
             s3=s3,
             with_healthcheck=self._with_healthcheck(),
             unkillable=self._unkillable(),
@@ -207,6 +213,18 @@ class _Watch:
             return [self._drivers.try_cluster(store.nodes, (name, store)) for name, store in own]
         by_cluster = (driven_services(self._matches, cluster.services) for cluster in clusters)
         return [self._drivers.try_cluster(names) for names in by_cluster if names]
+
+    def _try_neighbours(
+        self, stores: list[TriedStore]
+    ) -> tuple[list[TriedStore], dict[str, TriedCaller]]:
+        """Find the proxies in front of the stores, and then the services that use either."""
+        attachment = self._services.proxies
+        if not (self._drafts_stores and isinstance(attachment, Attachment)):
+            return stores, {}
+        neighbours = Neighbours(self._services, attachment)
+        stores = [self._drivers.try_proxies(store, neighbours) for store in stores]
+        working = [store for store in stores if not store.error]
+        return stores, CallerTryout(neighbours, working, self._host.links, self._say).run()
 
     # -- S3 ----------------------------------------------------------------------------------------
 

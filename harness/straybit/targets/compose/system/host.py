@@ -24,6 +24,7 @@ from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.attach.trial_links import ComposeLinks
+from straybit.targets.compose.callers.watch import CallerWatch
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
@@ -55,6 +56,7 @@ class ComposeHost(TargetHost):
         self.links = ComposeLinks(services.proxies, proxy, self.node_names)
         self.proxy = self.links.server
         self.tracer = LinkTracer(self.links)
+        self.callers = CallerWatch(services, self.links)
         self.seed = seed
         self.serials = itertools.count()
         self.s3_endpoints = S3Endpoints(
@@ -89,7 +91,13 @@ class ComposeHost(TargetHost):
         return events
 
     def recognise(self) -> None:
-        """Detect each link's protocol from its traffic or its port, then stop recording."""
+        """Call `learn_links`, and stop recording."""
+        self.learn_links()
+        self.proxy.reset()
+        self._learned_at = self.services.clock.unix_now()
+
+    def learn_links(self) -> None:
+        """Detect each link's protocol from its traffic or its port."""
         hints = self.services.hints
         if hints.describes_cluster and not (hints.traffic or hints.has_store):
             # The baseline runs took no time, so the nodes may not have sent anything yet.
@@ -99,8 +107,6 @@ class ComposeHost(TargetHost):
         for message in filter(_is_upload, messages):
             caller, _, callee = message.link.partition(":")
             self.upload_links.add(link_name(service_of(caller), callee))
-        self.proxy.reset()
-        self._learned_at = self.services.clock.unix_now()
 
     def count_s3_servers(self) -> None:
         """Tell the S3 endpoints how many servers their requests may have reached so far."""
@@ -114,6 +120,25 @@ class ComposeHost(TargetHost):
         """Return the function that asks a container's driver what is wrong, if it has one."""
         stores = (store for store in self.driven if name in store.containers)
         return next((partial(store.why_unhealthy, name) for store in stores), None)
+
+    def describe_gaps(self) -> list[str]:
+        """See TargetHost."""
+        services, hints = self.services, self.services.hints
+        proxies = {proxy.name: proxy.why_left_out for one in self.driven for proxy in one.proxies}
+        lines = [
+            f"{name}, in some trials: {reason}"
+            for name, reason in (proxies | self.callers.left_out).items()
+            if reason
+        ]
+        covered = {*hints.driven, *hints.callers, *hints.s3, *proxies, *self.untested}
+        covered.update(*hints.commands.values())
+        others = {service_of(name) for name in services.names if not services.known_store(name)}
+        if hints.stores and not hints.traffic and (unchecked := sorted(others - covered)):
+            lines.append(
+                f"{', '.join(unchecked)}: nothing shows whether they use a store again after "
+                "a fault. Name them in `callers`, or in the `proxies` of their store."
+            )
+        return lines
 
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""

@@ -155,6 +155,7 @@ class ComposeSystem(InstrumentedSystem):
         self._services.forget_finished()
         self.data.learn()
         self.backend.recognise()
+        self.backend.callers.learn()
 
     def _await_health(self) -> tuple[str, ...]:
         """Wait until all nodes are healthy and take uploads. Return what is still wrong."""
@@ -345,6 +346,8 @@ class ComposeSystem(InstrumentedSystem):
         if self._is_damaged():
             doubts.append("`reset` does not remove earlier damage")
         doubts += self._evidence()
+        if not (doubts or self.backend.away()):
+            self.backend.callers.prepare()
         self._events = []
         self._status = _TrafficStatus(
             is_settled=self._status.is_settled,
@@ -366,6 +369,10 @@ class ComposeSystem(InstrumentedSystem):
             # After a reset and a failed run, there is nothing to lose, and `state` may even fail.
             HealthProbe("traffic", try_traffic, overwrites=self._status.is_complete),
         ]
+
+    def caller_probes(self, since: float) -> Sequence[HealthProbe]:
+        """See InstrumentedSystem."""
+        return self.backend.callers.probes(since)
 
     def _try_traffic_once(self) -> Sequence[str]:
         return [] if self._status.has_recovered else self._try_traffic()

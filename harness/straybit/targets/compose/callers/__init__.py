@@ -1,0 +1,1 @@
+"""The services of the application that use a store, and whether they work."""

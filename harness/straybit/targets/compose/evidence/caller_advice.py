@@ -1,0 +1,25 @@
+"""Explain the failure of a proxy or an application whose store works. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.chaos.checkers.ledger import write_logs
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TrialHistory
+
+
+def explain_caller(history: TrialHistory, caller: str) -> Iterator[str]:
+    """Yield the lines that take the place of the store's usual causes."""
+    yield f"The store itself had recovered, so the cause is in {caller}."
+    if caller in history.callers:
+        yield (
+            "To prevent it: after an error, let it connect again, look for the current leader, "
+            "and renew its subscriptions."
+        )
+        return
+    writes = [write for log in write_logs(history) for write in log.writes if write.node == caller]
+    early = [write for write in writes if write.stage is TrialStage.BASELINE]
+    if failed := sum(not write.is_ok for write in early):
+        yield f"Even before the fault, {failed} of {len(early)} writes through it failed."
+    yield "To prevent it: let it check which node takes writes, and not only that a port is open."

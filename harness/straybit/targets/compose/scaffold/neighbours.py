@@ -1,0 +1,64 @@
+"""The services that are no stores, and how they are connected to those."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+
+from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.callers.traffic import send_get
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.links import ComposeLink
+
+MAX_PORTS = 8
+"""How many ports of a service are tried."""
+
+
+class Neighbours:
+    """Methods raise BackendError and ProxyError."""
+
+    def __init__(self, services: ComposeServices, attachment: Attachment) -> None:
+        self.services = services
+        self._attachment = attachment
+        self._speaks_http: dict[tuple[str, int], bool] = {}
+
+    @property
+    def names(self) -> list[str]:
+        """All of them."""
+        services = self.services
+        return sorted({service_of(one) for one in services.names if not services.known_store(one)})
+
+    def has_called(self, service: str, callees: Collection[str]) -> bool:
+        """Return whether it was seen with a connection to any of some services."""
+        return _has_link(self._attachment.used | self._attachment.bypassed, service, callees)
+
+    def is_connected(self, service: str, callees: Collection[str]) -> bool:
+        """Return whether it has one now."""
+        return _has_link(self._attachment.proxied(), service, callees)
+
+    def may_call(self, service: str, callees: Collection[str]) -> bool:
+        """Also count what the compose file suggests. Many connect only for a request."""
+        application = self.services.application
+        named = {link.callee for link in application.guess_links() if link.caller == service}
+        named.update(application.model["services"][service].get("depends_on") or ())
+        return self.has_called(service, callees) or not named.isdisjoint(callees)
+
+    def ports_of(self, service: str) -> list[int]:
+        """Return those on which it listens."""
+        sidecars = self._attachment.sidecars
+        own = (sidecars.listening(one) for one in sidecars if one.service == service)
+        return sorted(next(own, ()))[:MAX_PORTS]
+
+    def speaks_http(self, service: str, port: int) -> bool:
+        """Ask for a file that any crawler asks for, and that no application acts on."""
+        if (service, port) not in self._speaks_http:
+            self._speaks_http[service, port] = False
+            with suppress(OSError):
+                send_get(self.services, service, port, "/robots.txt")
+                self._speaks_http[service, port] = True
+        return self._speaks_http[service, port]
+
+
+def _has_link(links: Collection[ComposeLink], caller: str, callees: Collection[str]) -> bool:
+    return any(link.caller == caller and link.callee in callees for link in links)
