@@ -42,6 +42,7 @@ def test_opensearch_needs_a_replica(project):
     project.start(prepare(project, "opensearch").replace("node.name: search-1", manager))
     put(project, "opensearch", "orders", {"settings": {"number_of_replicas": 0}}, "search-1")
     project.init()
+    project.edit("check_own_data: true", "")  # with that, a failover always has replicas
     output = expect_verdicts(project, {FAILOVER: "failed"}, "--straybit-budgets=recovered=60s")
     assert "set `index.number_of_replicas`" in remedies_in(output)
 

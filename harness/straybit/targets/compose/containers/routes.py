@@ -66,6 +66,10 @@ class NodeRoutes:
                 self._lasting[place] = HOST, forwarder.port
             return self._lasting[place]
 
+    def is_given_out(self, name: str) -> bool:
+        """Return whether a container has a `lasting` address, which the user's clients may use."""
+        return any(container == name for container, _, _ in list(self._lasting))
+
     def hosts_of(self, name: str) -> set[str]:
         """Return the names and addresses by which other containers may know one."""
         hosts = {service_of(name)}

@@ -108,6 +108,8 @@ class DrivenData:
             return f"another service, such as {service_of(likeliest)},"
         if any(services.details[name].host_config.port_bindings for name in own):
             return "a client of its published port"
+        if any(map(services.routes.is_given_out, own)):
+            return "a client of the test"
         if hints.traffic or hints.reset or hints.write or hints.put:
             return "a command of the description"
         return ""

@@ -379,7 +379,7 @@ def _explain_auto(store: TriedStore, name: str) -> str:
     count = len(survey.nodes)
     copied = copy_weakest(store.settings, survey.datasets, node_count=count, stops_all=True)
     value = _scalar(getattr(without_auto(store.settings, copied, count), name))
-    origin = f"as for {copied[name].origin}" if name in copied else "since none of yours has it"
+    origin = f"as for {copied[name].origin}" if name in copied else "the default, as you have none"
     return f"auto follows your weakest data. Now that is {value}, {origin}."
 
 
