@@ -93,12 +93,13 @@ def _survey(name, settings, files):
 
     def write():
         container.address()  # fails at once if it has exited
-        with lend(name) as driver, suppress(FollowerError):
+        with lend(name) as driver:
             driver.require_login()
             if isinstance(driver, BrokerDriver):
                 node.run.topics.ensure(driver)
             else:
-                driver.put("key", b"value")
+                with suppress(FollowerError):
+                    driver.put("key", b"value")
 
     retry(write, (OSError,), START_S)
     survey = survey_store(name, [node], lend)

@@ -63,7 +63,7 @@ class QueueDepths:
             return {}
         is_transient = bool(state.get("transient")) or dataset.volatility == TRANSIENT
         # Any message may have a TTL of its own, so only a queue that a restart empties is judged.
-        is_idle = is_transient and not (has_ttl or state.get("consumers"))
+        is_idle = dataset.volatility and not (has_ttl or state.get("consumers"))
         contents = Contents(
             size=state.get("depth"),
             is_volatile=is_transient and dataset.copies == 1,

@@ -7,7 +7,7 @@ This package is a stack. Each part imports only from the rows below its own:
     session                 put the proxies in for one run, and leave the application as it was
     launch                  start the application, on copies of its folders
     system                  the backend and the system that trials see
-    evidence                read logs, states, stores and traced messages
+    evidence, callers       read logs, states, stores and messages; watch the application
     disks                   save, copy and restore volumes
     attach, fallback        the two ways to put proxies between the services
     network                 the names of nodes and links, and the traffic on these

@@ -137,7 +137,8 @@ def _ends_subscription(message: CapturedMessage) -> bool:
         return message.kind == "close" or (
             is_reply and message.content_of("method") == _AMQP_CANCEL
         )
-    return is_reply and _is_about_subscription(message) and bool(error_in(message))
+    is_refusal = message.wire == "resp" or _is_about_subscription(message)
+    return is_refusal and bool(error_in(message))
 
 
 def _has_ended(call: CapturedCall, *, is_broken: bool) -> bool:

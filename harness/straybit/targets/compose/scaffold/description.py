@@ -355,6 +355,7 @@ def _setting_lines(store: TriedStore) -> Iterator[str]:
     settings = store.settings
     defaults = msgspec.structs.asdict(type(settings)(kind="", port=settings.default_port))
     values = msgspec.structs.asdict(settings) | _blank_login(store)
+    values["check_own_data"] = values.pop("check_own_data")  # its comment reads best at the end
     for name, value in values.items():
         if name in settings.followers:
             yield from _comment(_explain_auto(store, name))

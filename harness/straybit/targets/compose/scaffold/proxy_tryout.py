@@ -17,10 +17,10 @@ import msgspec
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.workload.recorder import describe_error
+from straybit.chaos.workload.stores.broker import BrokerConnection
 from straybit.chaos.workload.stores.connection import RefusedError
 from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection
 from straybit.chaos.workload.values import make_key, value_of
-from straybit.stores.broker import BrokerDriver
 from straybit.stores.catalog import driver_for
 from straybit.stores.driver import Driver, has_answered
 from straybit.stores.http import HttpDriver
@@ -156,7 +156,7 @@ class ProxyTryout:
     def _write(self, node: StoreNode[Any]) -> str:
         key = next(self._keys)
         with self._connect(node) as driver:
-            if isinstance(driver, BrokerDriver):
+            if isinstance(driver, BrokerConnection):
                 driver.send(node.run.topics.names[-1], [value_of(key)])
             else:
                 KeyConnection.of(driver).add(key, value_of(key))

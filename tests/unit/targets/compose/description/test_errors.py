@@ -75,5 +75,5 @@ def test_the_line_is_where_the_value_is_written(tmp_path, monkeypatch):
     )
     (tmp_path / "invalid.yaml").write_text("{")
     assert error_of(description, "a.yaml", "b.yaml", "invalid.yaml") == (
-        "stores.db.storage must be file or memory. See line 2 of b.yaml."
+        "stores.db.storage must be file, memory or auto. See line 2 of b.yaml."
     )

@@ -58,7 +58,7 @@ def test_a_refusal_lists_every_choice(kind):
 @pytest.mark.parametrize(
     ("kind", "key", "valid"),
     [
-        ("nats", "storage", "file or memory"),
+        ("nats", "storage", "file, memory or auto"),
         ("kafka", "acks", "all, -1 or 1"),
         ("mongodb", "journal", "default, true or false"),
         ("mongodb", "w", "default, majority or a whole number from 0"),

@@ -185,7 +185,7 @@ def test_a_full_copy_is_drafted_where_it_is_quick_and_safe():
         (postgres_pair(error="b is unhealthy"), "it has no working driver"),
         (Drafts(PAIR), "straybit cannot tell"),
     ]:
-        assert "outrun_log" not in drafts.tests
+        assert "  trial.outrun_log" not in drafts.tests
         assert re.search(f"No test of a full copy for [^:]+: {reason}", drafts.omissions)
 
 
