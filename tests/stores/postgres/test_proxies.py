@@ -59,7 +59,7 @@ def test_haproxy_must_check_the_role(project):
         adding(haproxy={**haproxy, "depends_on": ["pg-1", "pg-2", "pg-3"]}),
     )
     assert "proxies: {haproxy: 5001}" in project.description.read_text()
-    output = suite.expect({KILL: "failed"})
+    output = suite.expect({KILL: "failed"}, "--straybit-budgets=recovered=60s")
     assert "another node took over, but haproxy did not follow" in output
     assert "may be a bug" not in output
 

@@ -15,8 +15,8 @@ sentinels = redis.Sentinel([(f"sentinel-{n}", 26379) for n in (1, 2, 3)], socket
 client = redis.Redis('redis-1', socket_timeout=1)
 while True:
     try:
-        client.incr("visits")
         client.get("visits")
+        client.incr("visits")
     except redis.RedisError as error:
         print(error)
     time.sleep(0.5)
@@ -40,7 +40,7 @@ def test_an_application_must_find_the_new_primary(project):
     suite = Suite(project, "sentinel", adding(shop=application(COUNTER)))
     assert "requests: {redis: [read, write]}" in project.description.read_text()
     project.edit("wait_for_replicas: 0", "wait_for_replicas: 1")  # a kill may lose a write
-    output = suite.expect({KILL: "failed"})
+    output = suite.expect({KILL: "failed"}, "--straybit-budgets=recovered=30s")
     assert "the store had recovered, but shop did not work again" in output
     assert "redis-1 answers it with the error READONLY" in output
 

@@ -8,8 +8,9 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 
-from straybit.chaos.checkers.callers import stores_work_since
+from straybit.chaos.checkers.callers import find_failed_caller, stores_work_since
 from straybit.chaos.checkers.damage import excused_span
+from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.full_copies import has_unread_copy
 from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
 from straybit.chaos.history.operations import TrialStage
@@ -156,7 +157,7 @@ class Prober:
             since = start.began
         probing = self._observer.deadline(timeout_s * self._subject.traits.time_scale, since=since)
         with waiting_for("the cluster to recover", timeout_s):
-            self._await_steady(probing, due=start.began + budget_s)
+            self._await_steady(probing, budget_s=budget_s, since=start.began)
         with waiting_for("every node to show all data", budget_s):
             audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
             if self._history.full_copies:
@@ -172,7 +173,7 @@ class Prober:
         with waiting_for("all objects to be read back", budget_s):
             read_back_objects(self._observer, since=start.began, budget_s=budget_s)
 
-    def _await_steady(self, deadline: Deadline, *, due: float) -> None:
+    def _await_steady(self, deadline: Deadline, *, budget_s: float, since: float) -> None:
         time_scale = self._subject.traits.time_scale
 
         def check() -> tuple[str, ...]:
@@ -188,8 +189,8 @@ class Prober:
                 probes=self._subject.steady_rounds,
                 every_s=self._every_s,
                 for_s=self._subject.system.steady_s * time_scale,
-                also_at=due + OVERDUE_S,
-                give_up=partial(self._should_give_up, deadline),
+                also_at=since + budget_s + OVERDUE_S,
+                give_up=partial(self._should_give_up, deadline, budget_s),
             )
         if self._history.probes[-1].results[-1].name != self._state.name:
             self._observer.read_state()
@@ -258,7 +259,7 @@ class Prober:
         history = self._history
         return not history.is_repair and bool(self._subject.system.limits_reached(history.start))
 
-    def _should_give_up(self, deadline: Deadline) -> bool:
+    def _should_give_up(self, deadline: Deadline, budget_s: float) -> bool:
         """Return whether the round that has just failed is the last one."""
         history = self._history
         if history.halt or any(rot.rounds[-1].is_down for rot in history.rot):
@@ -274,6 +275,9 @@ class Prober:
         round_began = history.probes[-1].results[0].began
         if has_crashed or (wrong and self._counts_passing_damage()):
             return deadline.is_due(round_began)
+        if find_failed_caller(history, Risk.NO_RECOVERY):  # it gets a whole budget, but no overrun
+            own_deadline = self._observer.deadline(budget_s, since=stores_work_since(history))
+            return own_deadline.has_passed(round_began) or deadline.has_passed(round_began)
         return deadline.has_passed(round_began)
 
     # -- one round ---------------------------------------------------------------------------------

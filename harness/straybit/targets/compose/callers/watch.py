@@ -165,7 +165,8 @@ class CallerWatch:
             working = log.working_kinds(caller, callees, since=since)
             if not (missing := [kind for kind in kinds if kind not in working]):
                 continue
-            line = f"{name} has made no successful `{missing[0]}` request to {store}"
+            lacking = " or ".join(f"`{kind}`" for kind in missing)
+            line = f"{name} has made no successful {lacking} request to {store}"
             if SUBSCRIBE in missing:
                 line = f"{name} has no subscription in {store}"
             requests = log.requests(caller, since=since)
