@@ -112,6 +112,14 @@ class InstrumentedSystem(System):
         """Return one for each service of the application. Its stores have worked from `since`."""
         return ()
 
+    def find_dead(self, since: float) -> Sequence[str]:
+        """Return the nodes that have exited by themselves since then, and that nothing restarts."""
+        return ()
+
+    def quote_log(self, node: str) -> str:
+        """Return the end of a node's log under a heading, or an empty string."""
+        return ""
+
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """Return what the receiver did about a message that `check` has not noticed."""
         return ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, nullcontext, suppress
 from copy import copy
@@ -197,7 +198,11 @@ class ReusableSystem(Renewable):
 
         If so, `system` is replaced by a new object.
         """
-        if not (isinstance(self.system, ComposeSystem) and self.system.renew()):
+        if not isinstance(self.system, ComposeSystem):
+            return False
+        if not self.system.renew():
+            if self.system.disks.are_temporary:
+                announce("Creating the cluster again, which is quicker than repairing it.")
             return False
         self.system = copy(self.system)
         self.system.trials = Trials(self.system)
@@ -227,7 +232,10 @@ def start_reusable(
     a compose application does not start it.
     """
     fork_server = None if forks is None or isinstance(target, Compose) else forks.get()
+    began = time.monotonic()
     with start_target(
         target, name=name, seed=seed, fork_server=fork_server, skips_blanks=skips_blanks
     ) as system:
+        if isinstance(system, ComposeSystem) and system.disks.are_temporary:
+            system.replacement_s = time.monotonic() - began
         yield ReusableSystem(system)

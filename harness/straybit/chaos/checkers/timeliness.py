@@ -104,7 +104,8 @@ def _missed(failure: str, bounds: RecoveryBounds, *, excuse: str) -> RecoveryVer
 def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
     """Return the load that explains why the system has not recovered yet, or an empty string."""
     bounds = findings.recovery
-    if not findings.stays_broken or not bounds.problems or findings.is_sticky or findings.crashed:
+    is_proven = findings.is_sticky or findings.crashed or findings.history.dead
+    if not findings.stays_broken or not bounds.problems or is_proven:
         return ""
     return excuse_absence(
         findings.history, bounds.at_least_s, since=bounds.broken_since, limit_s=limit_s

@@ -343,8 +343,10 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     other_messages: dict[str, bool] = {}
     """The noticed messages that other trials changed, and whether that was during this one."""
     exits: tuple[Exit, ...] = ()
+    dead: tuple[str, ...] = ()
+    """The nodes that had exited by the end of the recovery, and that nothing would restart."""
     last_output: str = ""
-    """The end of the log of a node that did not work after maintenance, under a heading."""
+    """The end of the log of such a node, or of one that did not work after maintenance."""
     away: tuple[str, ...] = ()
     """A line for each service that the test left paused, stopped or killed."""
     load: MachineLoad = MachineLoad()

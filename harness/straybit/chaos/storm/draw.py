@@ -3,11 +3,13 @@
 Theory of operation.
 
 Each kind of fault first comes alone, so that simple defects get simple explanations.
+A short storm should ask new questions, so the kinds that a suite usually tests anyway come last.
 Then each follows a restart, because a node that has just returned knows the least.
 After that, rounds have one to three faults of any kind.
 
 Some defects need no second fault, but a kill at one rare moment. So *quick kills*, which start
 their nodes again at once, come before all these rounds, and between the later ones.
+The first ones hit all nodes.
 
 Choices come from shuffled decks. With dice, a short storm would repeat some, and miss others.
 Nodes are drawn as positions in a list that begins with the leader, whoever that is by then.
@@ -31,6 +33,8 @@ LEAD_IN_S = 1
 ROUND_SIZES = (1, 2, 2, 2, 3)
 QUICK_AIMS = (Aim.LEADER, Aim.NODE, Aim.EVERYBODY, Aim.EVERYBODY)
 """Killing all nodes takes hardly longer than killing one."""
+FIRST_QUICK_KILLS = 8
+"""How many kills of all nodes a storm begins with."""
 QUICK_LEAD_IN_S = 0.2
 QUICK_KILLS = 24
 """How many come for each round of all kinds: four in a row, if there are six kinds."""
@@ -78,12 +82,12 @@ def draw_rounds(
     """
     dice = random.Random(seed)
     drawer = _Drawer(dice, kinds, node_count, hold_s)
-    order = sorted(dice.sample(kinds, len(kinds)), key=lambda kind: kind is quick)
+    order = sorted(dice.sample(kinds, len(kinds)), key=lambda kind: kind.is_usual)
     early = [kind for kind in order if kind in first and kind is not quick]
     kills = _quick_kills(random.Random(f"quick {seed}"), quick, node_count) if quick else ()
 
     yield from ([drawer.introduce(kind)] for kind in early)
-    yield from itertools.islice(kills, len(QUICK_AIMS))
+    yield from itertools.islice(kills, FIRST_QUICK_KILLS)
     yield from ([drawer.introduce(kind)] for kind in order if kind not in early)
     for steps in _combinations(dice, drawer, kinds):
         yield from itertools.islice(kills, max(len(QUICK_AIMS), QUICK_KILLS // len(kinds)))
@@ -94,7 +98,7 @@ def _quick_kills(
     dice: random.Random, kind: FaultKind, node_count: int
 ) -> Iterator[list[DrawnStep]]:
     drawer = _Drawer(dice, [kind], node_count, [0])
-    for aim in _deck(dice, QUICK_AIMS):
+    for aim in itertools.chain([Aim.EVERYBODY] * FIRST_QUICK_KILLS, _deck(dice, QUICK_AIMS)):
         yield [drawer.aimed(kind, aim, QUICK_LEAD_IN_S)]
 
 

@@ -51,6 +51,8 @@ class FaultKind:
     """Whether its nodes exit, and are started again."""
     provokes_failover: bool = False
     """Whether its first round has the longest time, in which the others can replace the leader."""
+    is_usual: bool = False
+    """Whether a suite usually has a test of its own for it, as the drafted one does."""
     takes_group: bool = True
     """Whether the name of a group means all its nodes, and not only its links to other services."""
     is_solo: bool = False
@@ -74,10 +76,10 @@ def _lose_packets(victims: list[str], _: list[str], dice: random.Random) -> Valu
 
 
 KINDS: dict[type, FaultKind] = {
-    Kill: FaultKind("Kill", _on_each(Kill), stops=True),
+    Kill: FaultKind("Kill", _on_each(Kill), stops=True, is_usual=True),
     Pause: FaultKind("Pause", _on_each(Pause)),
-    Isolate: FaultKind("Isolate", _on_each(Isolate), _ONE, provokes_failover=True),
-    Split: FaultKind("Split", _split, (Aim.MINORITY, *_SOME)),
+    Isolate: FaultKind("Isolate", _on_each(Isolate), _ONE, provokes_failover=True, is_usual=True),
+    Split: FaultKind("Split", _split, (Aim.MINORITY, *_SOME), is_usual=True),
     OneWayCut: FaultKind("OneWayCut", _cut_one_way, _SOME),
     PacketLoss: FaultKind("PacketLoss", _lose_packets, takes_group=False),
     Restart: FaultKind("Restart", _on_each(Restart), stops=True),

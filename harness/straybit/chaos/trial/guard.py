@@ -130,6 +130,14 @@ class Guard(InstrumentedSystem):
         """See InstrumentedSystem."""
         return self._instruments.caller_probes(since)
 
+    def find_dead(self, since: float) -> Sequence[str]:
+        """See InstrumentedSystem."""
+        return self._instruments.find_dead(since)
+
+    def quote_log(self, node: str) -> str:
+        """See InstrumentedSystem."""
+        return self._instruments.quote_log(node)
+
     def _check_health(self, check: HealthCheck) -> Iterable[str]:
         return self._unless_crashed(
             lambda: self._call_for_list("steady", str, check), self._describe_exits()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
@@ -322,9 +323,10 @@ class Observer:
         self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
 
     def fetch_last_output(self) -> None:
-        """Keep the log of the node that maintenance has started last."""
-        logs = (fault.quote_log() for fault in reversed(self._periods))
-        self.history.last_output = next(filter(None, logs), "")
+        """Keep the log of a dead node, or else of the one that maintenance has started last."""
+        of_dead = map(self._system.quote_log, self.history.dead)
+        of_faults = (fault.quote_log() for fault in reversed(self._periods))
+        self.history.last_output = next(filter(None, itertools.chain(of_dead, of_faults)), "")
 
     def fetch_away(self) -> None:
         """Update the services that the test has left down or cut off."""

@@ -19,6 +19,7 @@ from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import EVERY_S, NotSteadyError, await_steady
 from straybit.chaos.trial.audit import audit_data, read_back_objects
 from straybit.chaos.trial.budgets import wait_for
+from straybit.chaos.trial.dead_nodes import DeadNodeWatch
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.full_copies import await_receipts
 from straybit.chaos.trial.observer import Observer
@@ -51,6 +52,7 @@ class Prober:
         self._clock = observer.subject.clock
         self._every_s = EVERY_S * observer.subject.traits.slow_motion
         self._extra = extra
+        self._dead_nodes = DeadNodeWatch(observer)
         self._state = HealthProbe("state", lambda: observer.read_state().problems)
 
     # -- during a fault ----------------------------------------------------------------------------
@@ -99,7 +101,7 @@ class Prober:
         def is_back() -> bool:
             probes = self._with_state(self._health_probes())
             problems = self._run_round(probes, stage=TrialStage.INTERLUDE)
-            return not problems or self.has_reached_limit()
+            return not problems or self.has_reached_limit() or self._dead_nodes.is_wait_in_vain()
 
         timeout_s = OVERRUN_FACTOR * self._history.budgets["recovered"]
         with waiting_for("the node to return", timeout_s):
@@ -177,6 +179,7 @@ class Prober:
         time_scale = self._subject.traits.time_scale
 
         def check() -> tuple[str, ...]:
+            self._history.dead = ()
             problems = self.check_recovered()
             self._limit_workload(self._history.probes[-1])
             return problems
@@ -264,7 +267,7 @@ class Prober:
         history = self._history
         if history.halt or any(rot.rounds[-1].is_down for rot in history.rot):
             return True
-        if self.has_reached_limit():
+        if self.has_reached_limit() or self._dead_nodes.is_wait_in_vain():
             return True
         wrong = history.last_state(TrialStage.RECOVERY).wrong
         is_everywhere = wrong and {damage.service for damage in wrong} == set(history.compared)

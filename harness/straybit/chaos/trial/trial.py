@@ -407,7 +407,8 @@ class Trial(StoreTrial):
         bounds = findings.recovery
         deadline = self._observer.deadline(within_s, since=bounds.broken_since)
         has_time_left = not deadline.has_passed(bounds.broken_since + bounds.at_least_s)
-        may_still_recover = bounds.problems and not findings.lasting_problems and has_time_left
+        is_hopeless = findings.lasting_problems or self.history.dead
+        may_still_recover = bounds.problems and not is_hopeless and has_time_left
         if may_still_recover and self._is_undisturbed():
             self._check_or_defer(self._resume(within_s=within_s))
         self._check_recovered(within_s)

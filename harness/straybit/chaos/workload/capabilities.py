@@ -91,5 +91,9 @@ class SpotChecker(Capability):
         """Read during the traffic. Describe each node that lacks a write from before `since`."""
 
     @abstractmethod
+    def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
+        """Return a check that the other nodes show all that they will ever get without these."""
+
+    @abstractmethod
     def find_new_harm(self) -> Iterable[str]:
         """Read outside a trial, and describe the harm that no audit has found."""

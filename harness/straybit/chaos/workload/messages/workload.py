@@ -151,6 +151,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
             if self.topic.lacked_by(node, keys):
                 yield f"{node} had not caught up"
 
+    def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
+        """See SpotChecker. A follower may not show its last messages before it leads."""
+        return self.watch_survivors(dead)
+
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
         """See SurvivorWatcher. They must take a new message, and deliver all up to that one."""
         survivors = [node for node in self.layout.writers if node not in down]

@@ -25,6 +25,7 @@ from straybit.chaos.workload.once.members import MemberFollower, Newcomer, remov
 from straybit.chaos.workload.once.outrun import LogOutrunner, Outrun
 from straybit.chaos.workload.once.rounds import KeyRounds
 from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
+from straybit.chaos.workload.once.survivors import have_settled
 from straybit.chaos.workload.once.traffic import SteadyKeys
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import (
@@ -221,6 +222,11 @@ class WriteOnce(ValueWriter, TrafficProbe, SpotChecker, Rusher, MemberFollower, 
         for node, reading in holdings.items():
             if reading.error and node in self.layout.readers:
                 yield f"{node} cannot be read: {reading.error}"
+
+    def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
+        """See SpotChecker."""
+        survivors = [node for node in self.layout.readers if node not in dead]
+        return partial(have_settled, self.keys, survivors)
 
     def begin_audit(self, audit: Audit) -> None:
         """See Workload."""

@@ -63,7 +63,7 @@ class Restarts:
                 self.stop_and_start(group)
                 restarted += group
 
-    def stop_and_start(self, names: Collection[str]) -> None:
+    def stop_and_start(self, names: Collection[str], *, within_s: float = READY_S) -> None:
         """Like `restart`, but leave the proxies to the caller."""
         containers = self._containers
         names = containers.with_guests(names)
@@ -80,4 +80,4 @@ class Restarts:
         def are_healthy() -> bool:
             return not any(containers.trouble(name) for name in names if containers.running(name))
 
-        LIVE.wait_until(are_healthy, READY_S)
+        LIVE.wait_until(are_healthy, min(within_s, READY_S))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
@@ -115,14 +116,17 @@ class ComposeServices(ComposeContainers):
 
         return LoginSource(details.config.environment, details.config.command, read_text)
 
-    def revive(self, restart: Collection[str] = ()) -> None:
-        """Resume or start the containers that do not run, and restart the services in `restart`."""
+    def revive(self, restart: Collection[str] = (), *, within_s: float = math.inf) -> None:
+        """Resume or start the containers that do not run, and restart the services in `restart`.
+
+        `within_s` can shorten the wait for the health checks of those that it starts.
+        """
         for name in self.names:
             if self.is_down_on_purpose(name) and self.ended(name) is None:
                 self.unpause(name)
         exited = [name for name in self.names if self.ended(name) is not None]
         try:
-            self.restarts.stop_and_start(exited)
+            self.restarts.stop_and_start(exited, within_s=within_s)
         except FlipIdError as error:
             raise EngineError(
                 f"After the exit of {', '.join(exited)}, "

@@ -27,7 +27,8 @@ from straybit.targets.compose.maintenance.substitutes import create_substitute
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST
 from straybit.targets.compose.system.node_disks import explaining
-from straybit.targets.compose.system.system import START_POLL_S, ComposeSystem
+from straybit.targets.compose.system.readiness import START_POLL_S
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.names import suggest_alternatives
 

@@ -36,9 +36,7 @@ class ContainerMaintenance(Maintenance):
 
     def quote_log(self, node: str) -> str:
         """See Maintenance."""
-        services = self.system.backend.services
-        id = services.id_of(container_of(node))
-        return "\n".join(services.application.quote_log(f"The log of {node} ends with:", id))
+        return self.system.backend.quote_log(node)
 
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> Upgrade:
         """See Maintenance."""

@@ -21,7 +21,8 @@ from straybit.targets.compose.maintenance.order import StartOrder
 from straybit.targets.compose.maintenance.settings import changes_of_down
 from straybit.targets.compose.maintenance.substitution import Substitution
 from straybit.targets.compose.system.node_disks import explaining
-from straybit.targets.compose.system.system import START_POLL_S, ComposeSystem
+from straybit.targets.compose.system.readiness import START_POLL_S
+from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
 
 

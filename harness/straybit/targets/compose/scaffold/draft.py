@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -162,34 +162,35 @@ class SuiteDraft:
         is_alone = has_peers and len(seen.nodes_of(cluster.services)) == 1
         fails_over = failover and not is_alone and (leader or not failover.has_leader)
 
-        outage = None
+        outages: dict[str, dict[str, str]] = {}
         if refusals := [seen.unkillable[name] for name in victims if name in seen.unkillable]:
             self._omit("a kill", cluster, refusals[0])
         else:
             wait = templates.AWAIT_SUCCESSOR if fails_over else f"trial.watch({KILL_S})"
-            outage = {"node": node, "fault": "Kill(node)", "wait": wait}
-            self._add(templates.KILL_TEST, cluster, **outage)
+            outages[templates.KILL_TEST] = {"fault": "Kill(node)", "wait": wait}
 
         if is_alone:
             self._omit("a partition", cluster, "it has no peers")
         elif failover and fails_over:
             # A leader that still reaches its coordinator stays the leader.
             fault = "Isolate(node)" if failover.lease_s else self._cut_from_peers(cluster)
-            outage = {"node": node, "fault": fault, "wait": templates.AWAIT_FAILOVER}
             more = templates.LOG_PROMISES if Kind.READ_LOG in self._kinds_of(cluster) else ""
-            self._add(templates.FAILOVER_TEST, cluster, more=more, **outage)
+            wait = templates.AWAIT_FAILOVER
+            outages[templates.FAILOVER_TEST] = {"fault": fault, "wait": wait, "more": more}
             self._add_coordinators(cluster, failover)
         else:
             if failover or leader:
                 self._omit("a failover", cluster, _NO_GROUP if failover else _NO_FAILOVER)
             fault = self._cut_from_peers(cluster) if has_peers else "Isolate(node)"
-            outage = {"node": node, "fault": fault, "wait": f"trial.watch({PARTITION_S})"}
-            self._add(templates.PARTITION_TEST, cluster, **outage)
-        kinds = self._kinds_of(cluster)
-        if kinds and Kind.PUT not in kinds:  # it has nothing that could be overwritten
-            return
+            wait = f"trial.watch({PARTITION_S})"
+            outages[templates.PARTITION_TEST] = {"fault": fault, "wait": wait}
+
         # Prefer the partition: clients still reach the node, and a balancer repeats no request.
-        self._add_mixed(cluster, outage)
+        if self._can_overwrite(cluster, has_outage=bool(outages)):
+            last = list(outages.values())[-1]
+            last.update(workload=templates.MIXED_WORKLOAD, more=f"    {self._promises(cluster)}\n")
+        for template, values in outages.items():
+            self._add(template, cluster, node=node, **{"workload": "", "more": "", **values})
 
     def _kinds_of(self, cluster: SeenCluster) -> frozenset[Kind]:
         """Return what the driver of a cluster can send."""
@@ -257,18 +258,21 @@ class SuiteDraft:
 
     def _add_storm(self, cluster: SeenCluster) -> None:
         nodes = self._description.group_of(cluster.services) or cluster.services
-        also = "" if self._why_unstoppable(cluster) else ", also=[Restart]"
-        self._add(templates.STORM_TEST, cluster, nodes=json.dumps(nodes), also=also)
+        self._add(templates.STORM_TEST, cluster, nodes=json.dumps(nodes))
 
-    def _add_mixed(self, cluster: SeenCluster, outage: Mapping[str, str] | None) -> None:
+    def _can_overwrite(self, cluster: SeenCluster, *, has_outage: bool) -> bool:
+        """Return whether a test can have the mixed workload, and note the reason if not."""
+        kinds = self._kinds_of(cluster)
+        if kinds and Kind.PUT not in kinds:  # it has nothing that could be overwritten
+            return False
         subject = "overwrites and deletes"
         has_commands = self._with_command("put", cluster) and self._with_command("get", cluster)
         if not (has_commands or self._seen.stores_objects(cluster)):
             self._omit(subject, cluster, _NO_KEYS)
-        elif outage is None:
+            return False
+        if not has_outage:
             self._omit(subject, cluster, "it can be neither cut off nor killed")
-        else:
-            self._add(templates.MIXED_TEST, cluster, promises=self._promises(cluster), **outage)
+        return has_outage
 
     def _promises(self, cluster: SeenCluster) -> str:
         seen = self._seen

@@ -27,10 +27,10 @@ def test_the_crc_rejects_a_flipped_bit{suffix}(cluster):
 KILL_TEST = """
 def test_a_killed_node_comes_back{suffix}(cluster):
     node = {node}
-    with cluster.trial({fault}) as trial:
+    with cluster.trial({fault}{workload}) as trial:
         {wait}
     trial.expect_recovered()
-"""
+{more}"""
 ROLL_TEST = """
 def test_a_rolling_restart_loses_nothing{suffix}(cluster):
     with cluster.trial(RollingRestart({nodes})) as trial:  # image="NAME" makes it an upgrade
@@ -50,18 +50,19 @@ def test_the_data_survives_down_and_up{suffix}(cluster):
 PARTITION_TEST = """
 def test_a_partition_heals{suffix}(cluster):
     node = {node}
-    with cluster.trial({fault}) as trial:
+    with cluster.trial({fault}{workload}) as trial:
         {wait}
         # If another node is meant to take over, require that with trial.expect_available()
     trial.expect_recovered()
-"""
+{more}"""
 FAILOVER_TEST = """
 def test_a_failover_loses_nothing{suffix}(cluster):
     node = {node}
-    with cluster.trial({fault}) as trial:
+    with cluster.trial({fault}{workload}) as trial:
         {wait}
     trial.expect_recovered()
 {more}"""
+MIXED_WORKLOAD = ', workload="mixed"'
 LOG_PROMISES = """\
     # If your application relies on them, add trial.expect_no_duplicates(), trial.expect_in_order()
 """
@@ -75,14 +76,6 @@ def test_an_outage_of_the_coordinator_loses_nothing{suffix}(cluster):
         trial.watch({seconds})  # seconds; make it longer than the lease of the leader
     trial.expect_recovered()
 """
-MIXED_TEST = """
-def test_overwrites_and_deletes_survive{suffix}(cluster):
-    node = {node}
-    with cluster.trial({fault}, workload="mixed") as trial:
-        {wait}
-    trial.expect_recovered()
-    {promises}
-"""
 FULL_COPY_TEST = """
 def test_a_node_catches_up_from_a_full_copy{suffix}(cluster):
     node = cluster.follower({group})
@@ -92,8 +85,9 @@ def test_a_node_catches_up_from_a_full_copy{suffix}(cluster):
 """
 STORM_TEST = """
 def test_a_storm_does_no_harm{suffix}(cluster):
-    # This has time for a few faults. At night, add --straybit-storm=10m --straybit-seed=random
-    with cluster.trial(Storm(seconds=45, nodes={nodes}{also})):
+    # It begins with the faults that no other test here has, and has time for a few of them.
+    # At night, add --straybit-storm=10m --straybit-seed=random
+    with cluster.trial(Storm(seconds=45, nodes={nodes})):
         pass  # after each round of faults, the cluster must recover in time, with all its data
 """
 LINEARIZABLE = "trial.expect_linearizable()  # {store} promises this"
@@ -141,7 +135,6 @@ ORDER = (
     ROLL_TEST,
     FAILOVER_TEST,
     PARTITION_TEST,
-    MIXED_TEST,
     FULL_COPY_TEST,
     DOWN_TEST,
     ROT_TEST,

@@ -163,6 +163,11 @@ class ComposeHost(TargetHost):
         before, after = self.split_log(node, since=since)
         return describe_new_lines(check, node, before, [line for _, line in after], event=event)
 
+    def quote_log(self, node: str) -> str:
+        """Return the end of a node's log under a heading, or an empty string."""
+        id = self.services.id_of(container_of(node))
+        return "\n".join(self.services.application.quote_log(f"The log of {node} ends with:", id))
+
     def split_log(self, node: str, *, since: float) -> tuple[list[str], list[tuple[float, str]]]:
         """Return what a node logs without a fault, and its lines since a time, with their times."""
         container = container_of(node)

@@ -49,7 +49,7 @@ class ComposeNodes(ComposeSystem):
                 )
 
     def _try_renewal(self) -> bool | None:
-        if self._await_health():
+        if self._readiness.await_health(self.replacement_s):
             return None
         self._services.reset()
         if describe_failure(self._run()):

@@ -16,7 +16,8 @@ from straybit.chaos.trial.prober import OVERRUN_FACTOR
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.workload.capabilities import SpotChecker
 from straybit.chaos.workload.workload_set import WorkloadSet
-from straybit.targets.compose.system.system import START_POLL_S, ComposeSystem
+from straybit.targets.compose.system.readiness import START_POLL_S
+from straybit.targets.compose.system.system import ComposeSystem
 
 
 class ReplacementCheck:

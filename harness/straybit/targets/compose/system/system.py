@@ -16,6 +16,7 @@ For the nodes of a cluster, see `nodes.py`.
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -25,7 +26,6 @@ from dataclasses import dataclass, field
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
-from straybit.backends.signals import is_stopping
 from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError
@@ -33,12 +33,12 @@ from straybit.chaos.faults.flips import toxic_of
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
-from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.states import Lacking, compare_states
 from straybit.chaos.trial.subject import forget_earlier_trials
 from straybit.engine.experiment.runner import BASELINE_RUNS
 from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
+from straybit.targets.compose.containers.dead import find_dead
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.errors import FailingTestError
@@ -50,17 +50,14 @@ from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateR
 from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.readiness import Readiness
 from straybit.targets.compose.system.unnamed_checks import suggest_checks
-from straybit.waiting import waiting_for
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 
-SILENT_WAIT_S = 10.0
-"""If the nodes are not healthy after this long, the user is told what is missing."""
-START_POLL_S = 0.3
 CALL_TIMEOUT_S = 300.0
 """Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
 RECENT_STATE_S = 0.02
@@ -94,6 +91,8 @@ class ComposeSystem(InstrumentedSystem):
     call_within_s = CALL_TIMEOUT_S
     probe_advice = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
     application_replicas: Collection[str] | None = ()
+    replacement_s = math.inf
+    """How long a new application would take, if one may replace this. No repair gets longer."""
 
     def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:
         self.backend = host
@@ -110,6 +109,7 @@ class ComposeSystem(InstrumentedSystem):
         """Returns whether the current test brings clients or traffic of its own."""
         self._has_announced_blindness = False
         self.health = ContainerHealth(host.services, host.driver_probe)
+        self._readiness = Readiness(host.services, self.health, self.try_uploads)
         self._log_notices = LogNotices(host.services)
         self._has_had_flips = False
         self._events: list[TrafficEvent] = []
@@ -136,9 +136,10 @@ class ComposeSystem(InstrumentedSystem):
             raise
 
     def _record_baseline(self) -> None:
-        if problems := self._await_health():
+        began = time.monotonic()
+        if problems := self._readiness.await_health():
             raise TargetError(
-                f"The application did not work within {self._services.start_timeout_s:g} s, "
+                f"The application did not work within {time.monotonic() - began:.0f} s, "
                 f"without any fault: {problems[0]}"
             )
         states = []
@@ -156,21 +157,6 @@ class ComposeSystem(InstrumentedSystem):
         self.data.learn()
         self.backend.recognise()
         self.backend.callers.learn()
-
-    def _await_health(self) -> tuple[str, ...]:
-        """Wait until all nodes are healthy and take uploads. Return what is still wrong."""
-
-        def probe() -> list[str]:
-            return self.try_uploads() or self.health.failures()
-
-        began = time.monotonic()
-        problems = await_no_problems(probe, LIVE, SILENT_WAIT_S, every_s=START_POLL_S)
-        if not problems or self.limits_reached(began):
-            return problems
-        announce(f"Waiting for the application: {problems[0]}")
-        timeout_s = self._services.start_timeout_s - SILENT_WAIT_S
-        with waiting_for("the nodes to be healthy", timeout_s):
-            return await_no_problems(probe, LIVE, timeout_s, every_s=START_POLL_S)
 
     def try_uploads(self) -> list[str]:
         """Probe the known servers behind each S3 endpoint, and return the failures."""
@@ -265,41 +251,29 @@ class ComposeSystem(InstrumentedSystem):
         if not self.disks.restore():
             return
         forget_earlier_trials(self.backend)
-        if problems := self.await_restart():
+        if problems := self.await_restart(self.replacement_s):
             announce(f"The volumes are restored, but the nodes do not work yet: {problems[0]}")
 
-    def await_restart(self) -> Sequence[str]:
+    def await_restart(self, within_s: float = math.inf) -> Sequence[str]:
         """Wait for nodes that were all restarted, and return what is still wrong."""
         self.note_disturbance()
         self.backend.s3_endpoints.forget_bucket()
-
-        def start_and_probe() -> Sequence[str]:
-            if absent := self.health.absent():  # a service may exit while its peers are down
-                self._services.revive()
-                return absent
-            return self.health.failures() or self.try_uploads() or self._try_reads()
-
-        timeout_s = SILENT_WAIT_S if is_stopping() else self._services.start_timeout_s
-        with waiting_for("the restarted nodes to be healthy", timeout_s):
-            return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
-
-    def _try_reads(self) -> list[str]:
-        try:
-            self._services.print_state()
-        except BackendError as error:
-            return [str(error)]
-        return []
+        return self._readiness.await_restart(within_s)
 
     def renew(self) -> bool:
         """Start the services that have exited, reset the data, and return whether that worked.
 
-        If the first attempt fails, also restart the services that call other services.
+        If the first attempt fails, also restart the services that call other services,
+        unless the whole application can be replaced instead.
         """
         with suppress(BackendError, ProxyError):
             self.backend.links.reset()
             self._has_had_flips = False
-            for restart in ((), self._services.proxies.callers()):
-                self._services.revive(restart)
+            attempts: list[Collection[str]] = [()]
+            if self.replacement_s == math.inf:
+                attempts.append(self._services.proxies.callers())
+            for restart in attempts:
+                self._services.revive(restart, within_s=self.replacement_s)
                 self.backend.s3_endpoints.forget_bucket()
                 if (is_renewed := self._try_renewal()) is not None:
                     self._status = _TrafficStatus()
@@ -373,6 +347,14 @@ class ComposeSystem(InstrumentedSystem):
     def caller_probes(self, since: float) -> Sequence[HealthProbe]:
         """See InstrumentedSystem."""
         return self.backend.callers.probes(since)
+
+    def find_dead(self, since: float) -> Sequence[str]:
+        """See InstrumentedSystem."""
+        return [self.backend.node_of(name) for name in find_dead(self._services, since)]
+
+    def quote_log(self, node: str) -> str:
+        """See InstrumentedSystem."""
+        return self.backend.quote_log(node)
 
     def _try_traffic_once(self) -> Sequence[str]:
         return [] if self._status.has_recovered else self._try_traffic()

@@ -1,0 +1,54 @@
+"""End the wait for a recovery that a dead node rules out.
+
+A node is *dead* if it has exited by itself, and nothing will start it again.
+The trial fails in any case then. But the others decide whether data is lost, too,
+so the wait goes on for as long as they may still catch up.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+
+from straybit.chaos.checkers.callers import find_failed_caller
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.capabilities import SpotChecker
+
+
+class DeadNodeWatch:
+    """Follows the dead nodes of one wait, and notes them in the history."""
+
+    def __init__(self, observer: Observer) -> None:
+        self._observer = observer
+        self._history = observer.history
+        self._checks: dict[tuple[str, ...], list[Callable[[], bool]]] = {}
+
+    def is_wait_in_vain(self) -> bool:
+        """Return whether no later probe can change the verdict. Call it after a failed round."""
+        dead = self._history.dead = self._find_dead()
+        return bool(dead) and self._have_others_settled(dead)
+
+    def _find_dead(self) -> tuple[str, ...]:
+        """A test's own repair may still start a node that had exited before its end."""
+        history = self._history
+        since = history.recovery.ended if history.is_repair and history.recovery else -math.inf
+        dead = self._observer.subject.system.find_dead(since)
+        # A caller is only to blame once its store has recovered.
+        excused = set(history.callers) - {find_failed_caller(history, Risk.NO_RECOVERY)}
+        return tuple(node for node in dead if _short_name(node) not in excused)
+
+    def _have_others_settled(self, dead: tuple[str, ...]) -> bool:
+        state = self._observer.read_state()
+        silent = set(map(_short_name, state.unresponsive)).difference(map(_short_name, dead))
+        if state.wrong or state.missing or silent:
+            return False
+        if dead not in self._checks:
+            workloads = SpotChecker.among(self._observer.workloads or ())
+            self._checks[dead] = [workload.watch_catch_up(dead) for workload in workloads]
+        return all(has_settled() for has_settled in self._checks[dead])
+
+
+def _short_name(node: str) -> str:
+    """The first replica of `web` is also called `web`."""
+    return node.removesuffix("#1")

@@ -1,0 +1,36 @@
+"""The containers that have exited by themselves, and that nothing will start again."""
+
+from __future__ import annotations
+
+import math
+
+from straybit.backends.clock import LIVE
+from straybit.targets.compose.containers.compose_containers import ComposeContainers
+
+RESTART_GAP_S = 0.5
+"""Podman shows a container as exited for a moment before its restart policy applies."""
+
+_ENGINE_SOCKETS = ("docker.sock", "podman.sock")
+
+
+def find_dead(containers: ComposeContainers, since: float = -math.inf) -> list[str]:
+    """Return those that have exited after `since`. Raises BackendError.
+
+    The engine says `restarting` for as long as a restart policy has attempts left.
+    """
+    until = LIVE.now() - RESTART_GAP_S
+    exited = []
+    for name in containers.names:
+        exit = containers.ended(name)
+        if exit and since < exit.t < until and not exit.was_signalled:
+            exited.append(name)
+    if not exited or _has_supervisor(containers):
+        return []
+    crashed = (name for name in exited if not containers.is_down_on_purpose(name))
+    return [name for name in crashed if containers.status(name) == "exited"]
+
+
+def _has_supervisor(containers: ComposeContainers) -> bool:
+    """A service that can talk to the engine may start the others."""
+    mounts = (mount for name in containers.names for mount in containers.details[name].mounts)
+    return any(mount.source.endswith(_ENGINE_SOCKETS) for mount in mounts)
