@@ -142,9 +142,10 @@ def describe_order(measurement: Measurement) -> str:
 
 
 def describe_consistency(tests: Mapping[str, Measurement]) -> str:
-    """A broker has no keys to overwrite, so its cell comes from the plain partition."""
-    mixed = tests.get("test_overwrites_and_deletes_survive")
-    return describe_promises(mixed) if mixed else describe_order(find_partition(tests))
+    """A broker has no keys to overwrite."""
+    partition = find_partition(tests)
+    has_keys = any(data.hot_keys for data in partition.test.data)
+    return describe_promises(partition) if has_keys else describe_order(partition)
 
 
 def join_cases(by_case: Mapping[str, str]) -> str:

@@ -16,6 +16,7 @@ from straybit.backends.processes.host import ProcessHost
 from straybit.chaos.checkers.clients import describe_damage
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.guard import Guard, call_guarded
 from straybit.chaos.trial.states import compare_states
@@ -200,13 +201,22 @@ class ReusableSystem(Renewable):
         """
         if not isinstance(self.system, ComposeSystem):
             return False
-        if not self.system.renew():
+        if not self.system.renew(has_waited=_has_waited_in_vain(self.system)):
             if self.system.disks.are_temporary:
                 announce("Creating the cluster again, which is quicker than repairing it.")
             return False
         self.system = copy(self.system)
         self.system.trials = Trials(self.system)
         return True
+
+
+def _has_waited_in_vain(system: System) -> bool:
+    """Return whether the last trial has given up on a recovery, with no fault left active."""
+    if not (isinstance(system.trials, Trials) and system.trials.made):
+        return False
+    history = system.trials.made[-1].history
+    rounds = history.rounds(TrialStage.RECOVERY)
+    return bool(rounds and rounds[-1].problems) and not history.away
 
 
 def _may_have_left_damage(record: Trial | None) -> bool:

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 import pytest
-from drafting import KILL, MIXED, PASSWORD, POWER, ROT, assert_verdicts, run_suite
+from drafting import KILL, PASSWORD, POWER, ROT, assert_verdicts, run_suite
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -51,7 +51,7 @@ def test_an_application_gets_the_whole_suite(project, text):
     project.compose_file.write_text(text)
     project.init()
     source = project.tests.read_text() + COPY_TEST
-    for test in (KILL, MIXED, ROT, POWER):
+    for test in (KILL, ROT, POWER):
         assert f"{test}_in_cache(" in source
         assert f"{test}_in_db(" in source
     assert PASSWORD not in project.description.read_text()

@@ -67,7 +67,7 @@ def test_only_the_drafted_test_skips_itself_without_permission(project):
         tests.write("def test_own_rot(cluster):\n    with cluster.trial(BitRot('db')): pass\n")
 
     output = project.run("pytest chaos-tests -k rot", exit_codes=[1])
-    assert "1 skipped, 5 deselected, 1 error" in output
+    assert "1 skipped, 4 deselected, 1 error" in output
     skip = next(line for line in output.splitlines() if line.startswith("SKIPPED"))
     assert "`may_restore: [db]`" in skip
     output = project.run("pytest chaos-tests -k bit_rot --straybit-forbid-skip", exit_codes=[1])

@@ -7,7 +7,7 @@ import pytest
 
 from straybit import BitFlip, Kill, PacketLoss, Pause, Storm
 from straybit.chaos.storm.draw import DrawnStep, draw_rounds
-from straybit.chaos.storm.kinds import KINDS
+from straybit.chaos.storm.kinds import DEFAULT_FAULTS, KINDS
 from straybit.chaos.storm.plans import DrawnPlans
 from straybit.chaos.storm.value import HOLD_S
 from straybit_faults.flip import FlipIdError
@@ -40,11 +40,27 @@ def test_quick_kills_come_first_and_take_turns():
     rounds = list(itertools.islice(drawn, 200))
     are_quick = [steps[0].for_s == 0 for steps in rounds]
     assert rounds[0][0].kind is pause
-    assert are_quick[1:6] == [True, True, True, True, False]
-    assert {step.kind for (step,) in rounds[: len(ALL) + 4]} == set(ALL)
-    assert all(sum(are_quick[start : start + 5]) == 4 for start in range(len(ALL) + 4, 195))
+    assert {(step.victims, step.for_s) for (step,) in rounds[1:13]} == {((0, 1, 2), 0)}
+    assert not are_quick[13]
+    assert {step.kind for (step,) in rounds[: len(ALL) + 12]} == set(ALL)
+    assert all(sum(are_quick[start : start + 5]) == 4 for start in range(len(ALL) + 12, 195))
     victims = {steps[0].victims for steps in itertools.compress(rounds, are_quick)}
     assert victims == {(0,), (1,), (2,), (0, 1, 2)}
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_short_storm_asks_what_no_other_drafted_test_does(seed):
+    """A slow store gets one kill of all nodes, and then the same rounds as a quick one."""
+    kinds = [KINDS[fault] for fault in DEFAULT_FAULTS]
+
+    def first_rounds(count, has_time):
+        options = {"node_count": 3, "hold_s": HOLD_S, "quick": KINDS[Kill]}
+        drawn = draw_rounds(seed, kinds, has_time_to_open=lambda: has_time, **options)
+        return list(itertools.islice(drawn, count))
+
+    slow = first_rounds(30, has_time=False)
+    assert {step.kind.name for (step,) in slow[1:4]} == {"Pause", "OneWayCut", "PacketLoss"}
+    assert slow[1:] == first_rounds(41, has_time=True)[12:]
 
 
 def test_packets_are_lost_between_the_nodes_of_a_group():

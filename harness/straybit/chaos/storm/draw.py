@@ -9,7 +9,7 @@ After that, rounds have one to three faults of any kind.
 
 Some defects need no second fault, but a kill at one rare moment. So *quick kills*, which start
 their nodes again at once, come before all these rounds, and between the later ones.
-The first ones hit all nodes.
+Those of the *opening* hit all nodes. On a slow store, there is time for only a few of them.
 
 Choices come from shuffled decks. With dice, a short storm would repeat some, and miss others.
 Nodes are drawn as positions in a list that begins with the leader, whoever that is by then.
@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import itertools
 import random
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import TypeVar
@@ -33,8 +33,7 @@ LEAD_IN_S = 1
 ROUND_SIZES = (1, 2, 2, 2, 3)
 QUICK_AIMS = (Aim.LEADER, Aim.NODE, Aim.EVERYBODY, Aim.EVERYBODY)
 """Killing all nodes takes hardly longer than killing one."""
-FIRST_QUICK_KILLS = 8
-"""How many kills of all nodes a storm begins with."""
+MAX_OPENING_KILLS = 12
 QUICK_LEAD_IN_S = 0.2
 QUICK_KILLS = 24
 """How many come for each round of all kinds: four in a row, if there are six kinds."""
@@ -75,10 +74,12 @@ def draw_rounds(
     hold_s: Sequence[float],
     first: Collection[FaultKind] = (),
     quick: FaultKind | None = None,
+    has_time_to_open: Callable[[], bool] = lambda: True,
 ) -> Iterator[list[DrawnStep]]:
     """Yield rounds without end. The kinds in `first` come before the others.
 
     `quick` is the kind of the quick kills, if there are to be any.
+    The opening has one, and more while it `has_time_to_open`. That changes no later round.
     """
     dice = random.Random(seed)
     drawer = _Drawer(dice, kinds, node_count, hold_s)
@@ -87,18 +88,28 @@ def draw_rounds(
     kills = _quick_kills(random.Random(f"quick {seed}"), quick, node_count) if quick else ()
 
     yield from ([drawer.introduce(kind)] for kind in early)
-    yield from itertools.islice(kills, FIRST_QUICK_KILLS)
+    if quick:
+        yield from _opening(quick, node_count, has_time_to_open)
     yield from ([drawer.introduce(kind)] for kind in order if kind not in early)
     for steps in _combinations(dice, drawer, kinds):
         yield from itertools.islice(kills, max(len(QUICK_AIMS), QUICK_KILLS // len(kinds)))
         yield steps
 
 
+def _opening(
+    kind: FaultKind, node_count: int, has_time: Callable[[], bool]
+) -> Iterator[list[DrawnStep]]:
+    for number in range(MAX_OPENING_KILLS):
+        yield [DrawnStep(kind, tuple(range(node_count)), QUICK_LEAD_IN_S, for_s=0, seed=number)]
+        if not has_time():
+            return
+
+
 def _quick_kills(
     dice: random.Random, kind: FaultKind, node_count: int
 ) -> Iterator[list[DrawnStep]]:
     drawer = _Drawer(dice, [kind], node_count, [0])
-    for aim in itertools.chain([Aim.EVERYBODY] * FIRST_QUICK_KILLS, _deck(dice, QUICK_AIMS)):
+    for aim in _deck(dice, QUICK_AIMS):
         yield [drawer.aimed(kind, aim, QUICK_LEAD_IN_S)]
 
 

@@ -99,7 +99,9 @@ class DrawnPlans:
                     if fault.needs_preparation:
                         fault.prepare()
 
-    def draw(self, seed: int, *, counts_rounds: bool) -> Iterator[RoundPlan]:
+    def draw(
+        self, seed: int, *, counts_rounds: bool, has_time_to_open: Callable[[], bool]
+    ) -> Iterator[RoundPlan]:
         """Yield plans without end. Each is aimed at the leader of that moment.
 
         If the storm `counts_rounds` instead of seconds, it spends none of them on quick kills.
@@ -113,6 +115,7 @@ class DrawnPlans:
             hold_s=self._hold_s,
             first=self.named,
             quick=KINDS[Kill] if has_quick_kills else None,
+            has_time_to_open=has_time_to_open,
         )
         for drawn in rounds:
             leader = self._find_leader()

@@ -127,7 +127,11 @@ class StormTrial:
         if self._drawn is None:
             plans, min_rounds = repeat_plan(self._storm.plan or ()), 1
         else:
-            plans = self._drawn.draw(record.seed, counts_rounds=self._storm.rounds is not None)
+            plans = self._drawn.draw(
+                record.seed,
+                counts_rounds=self._storm.rounds is not None,
+                has_time_to_open=self._has_time_to_open,
+            )
             min_rounds = len(self._drawn.named)
         if not self._storm.seconds:  # --straybit-storm must not shorten it
             min_rounds = max(min_rounds, self._storm.rounds or 0)
@@ -137,6 +141,11 @@ class StormTrial:
             is_late = record.seconds is not None and self._rounds.elapsed_s() >= record.seconds
             if is_late and count >= min_rounds:
                 return
+
+    def _has_time_to_open(self) -> bool:
+        """The opening leaves half of a short storm to the other kinds of fault, if it has any."""
+        record = self.record
+        return len(record.kinds) == 1 or 2 * self._rounds.elapsed_s() < (record.seconds or 0.0)
 
     def _read_all_data(self) -> None:
         """A round reads only a part if much of it looks wrong at first, and later proves right."""

@@ -16,6 +16,7 @@ from straybit.stores.weaknesses import Assessment, Presence, assess
 
 _UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
 _OF_TWO_LEADERS = (Risk.LOST_WRITES, Risk.NO_RECOVERY)
+_OF_AN_EXIT = (Risk.CRASH, Risk.NO_RECOVERY)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,6 +31,8 @@ class StoreCase:
     command_lines: Sequence[str] = ()
     survey: StoreSurvey | None = None
     handovers: Sequence[Handover] | None = None
+    dead: Sequence[str] = ()
+    """The nodes that have exited for good. The failure quotes the log of the first."""
     where: str = ""
 
     def explain(self, risks: Sequence[Risk]) -> Iterator[str]:
@@ -46,6 +49,12 @@ class StoreCase:
                 left = [
                     risk for risk in left if risk not in (one.weakness.risk, *one.weakness.also)
                 ]
+        if self.dead and (of_exit := [risk for risk in left if risk in _OF_AN_EXIT]):
+            yield (
+                f"Cause of {_quote_risks(of_exit)}{self.where}: {self.dead[0]} has exited, and "
+                "nothing restarts it. See the end of its log."
+            )
+            left = [risk for risk in left if risk not in of_exit]
         if left:
             yield from self._explain_unknown(left, assessments)
 
@@ -80,8 +89,7 @@ class StoreCase:
     def _explain_unknown(
         self, risks: list[Risk], assessments: Sequence[Assessment]
     ) -> Iterator[str]:
-        names = " and ".join(map(json.dumps, risks))
-        yield f"Cause of {names}{self.where}: unknown. {_UNDOCUMENTED}"
+        yield f"Cause of {_quote_risks(risks)}{self.where}: unknown. {_UNDOCUMENTED}"
         ruled_out = _select(assessments, Presence.RULED_OUT, risks)
         if safe := dict.fromkeys(one.evidence for one in ruled_out):
             yield f"These settings rule out the usual causes: {'; '.join(safe)}."
@@ -100,6 +108,10 @@ class StoreCase:
             f"It may be a bug in {software} or in your set-up. "
             "For a report, keep the logs and the command that repeats this test."
         )
+
+
+def _quote_risks(risks: Iterable[Risk]) -> str:
+    return " and ".join(map(json.dumps, risks))
 
 
 def _select(

@@ -84,6 +84,7 @@ def explain_history(
             command_lines=software.command_lines(store),
             survey=survey,
             handovers=None if survey is None else find_handovers(history, survey),
+            dead=[node for node in history.dead if store in software.stores_of([node])],
             where=_in_store(name),
         )
         own_data = OwnDataAdvice(findings, survey, own_risks)

@@ -48,8 +48,8 @@ class ComposeNodes(ComposeSystem):
                     "Let it print what the node holds."
                 )
 
-    def _try_renewal(self) -> bool | None:
-        if self._readiness.await_health(self.replacement_s):
+    def _try_renewal(self, within_s: float) -> bool | None:
+        if self._readiness.await_health(within_s):
             return None
         self._services.reset()
         if describe_failure(self._run()):

@@ -260,27 +260,31 @@ class ComposeSystem(InstrumentedSystem):
         self.backend.s3_endpoints.forget_bucket()
         return self._readiness.await_restart(within_s)
 
-    def renew(self) -> bool:
+    def renew(self, *, has_waited: bool = False) -> bool:
         """Start the services that have exited, reset the data, and return whether that worked.
 
         If the first attempt fails, also restart the services that call other services,
         unless the whole application can be replaced instead.
+        If so, and a trial `has_waited` for it in vain, only a start is worth another wait.
         """
         with suppress(BackendError, ProxyError):
             self.backend.links.reset()
             self._has_had_flips = False
+            within_s = self.replacement_s
             attempts: list[Collection[str]] = [()]
-            if self.replacement_s == math.inf:
+            if within_s == math.inf:
                 attempts.append(self._services.proxies.callers())
+            elif has_waited and not self.health.absent():
+                within_s = 0.0
             for restart in attempts:
-                self._services.revive(restart, within_s=self.replacement_s)
+                self._services.revive(restart, within_s=within_s)
                 self.backend.s3_endpoints.forget_bucket()
-                if (is_renewed := self._try_renewal()) is not None:
+                if (is_renewed := self._try_renewal(within_s)) is not None:
                     self._status = _TrafficStatus()
                     return is_renewed
         return False
 
-    def _try_renewal(self) -> bool | None:
+    def _try_renewal(self, within_s: float) -> bool | None:
         """Return whether the data is as it was learned, or None if a restart could help."""
         self._services.reset()
         if describe_failure(self._run()) or not self._is_as_learned():

@@ -206,7 +206,7 @@ def test_a_coordinator_gets_one_test():
         with_volumes=["a", "b"],
         holders=["a"],
     )
-    assert f"Isolate(node)) as trial:{FAILOVER}" in drafts.tests
+    assert f'Isolate(node), workload="mixed") as trial:{FAILOVER}' in drafts.tests
     assert drafts.tests.count('Kill("c")') == 1
     assert 'DownAndUp(["a", "b", "c"])' in drafts.tests, "the store's own test needs it, too"
     assert drafts.tests.count('"c"') == 2
@@ -273,6 +273,15 @@ def test_the_mixed_workload_meets_a_partition_before_any_damage():
     _, after = drafts.tests.split('Isolate(node, within="etcd"), workload="mixed"')
     for call in (LINEARIZABLE, "BitRot(", "write=True"):
         assert call in after
+
+
+def test_no_two_tests_have_the_same_outage():
+    """The overwrites meet the one partition, or the kill of a single server."""
+    for drafts in (with_keys(), postgres_pair(), with_keys({}, {"a": "etcd"})):
+        assert drafts.tests.count("Isolate(node") <= 1
+        assert drafts.tests.count("Kill(node)") - drafts.tests.count("trial.outrun_log()  #") == 1
+        assert drafts.tests.count('workload="mixed"') == 1
+        assert "also=" not in drafts.tests
 
 
 @pytest.mark.parametrize(
