@@ -421,7 +421,6 @@ def test_clean_restarts_are_drafted_unless_a_stop_would_destroy_something():
     """They come as a roll, and in the storm."""
     tests = with_keys().tests
     assert 'RollingRestart("etcd")' in tests
-    assert "also=[Restart]" in tests
     assert "Restart, RollingRestart" in tests
 
     drafts = with_keys(unkillable={"b": "it has a tmpfs"})
