@@ -168,9 +168,35 @@ def test_a_minute_is_enough_for_every_kind(simulated):
         trial = play(simulated, Storm(seconds=60))
     trial.expect_recovered()
     text = "\n".join(describe_storm(trial.record))
-    assert [round_.is_quick for round_ in trial.record.rounds[:6]] == [0, 1, 1, 1, 1, 0]
+    assert [round_.is_quick for round_ in trial.record.rounds[:14]] == [0, *[1] * 12, 0]
     assert re.search(r"^\d+ faults under [\d,]+ operations, of which [\d,]+ succeeded$", text, re.M)
     assert "before trying" not in text
+
+
+def test_the_opening_leaves_half_of_a_short_storm_to_other_faults(simulated):
+    """Each read takes a second, so twelve kills would use up all of it."""
+    nodes = replicas(simulated.clock)
+    for node in nodes:
+        node.read = lambda keys, read=node.read: simulated.clock.pause(1) or read(keys)
+    with as_workload(simulated, nodes, kinds=IDS):
+        _, first, *others, _ = play(simulated, Storm(seconds=20)).record.rounds
+    assert (first.is_quick, len(first.faults)) == (True, len(simulated._site.nodes()))
+    assert next(one for one in others if not one.is_quick).at_s < 15
+
+
+def test_the_load_pauses_while_a_round_is_checked(simulated):
+    """Only the steady writes go on. The load is back for the next kill."""
+    nodes = replicas(simulated.clock)
+    for node in nodes:
+        node.read = lambda keys, read=node.read: simulated.clock.pause(1) or read(keys)
+    with as_workload(simulated, nodes, kinds=IDS, load=Load(200)):
+        _, first, second, _ = histories_of(play(simulated, Storm(plan=KILL, rounds=2)))
+
+    def count_writes(since):
+        return sum(since <= at < since + 0.8 for _, at in nodes[0].data.values())
+
+    audit = next(probes for probes in first.probes if probes.is_audit)
+    assert count_writes(audit.began + 0.1) < 40 < 120 < count_writes(second.faults[0].began)
 
 
 def test_the_kinds_that_were_not_reached_share_a_line(simulated):

@@ -9,6 +9,7 @@ takes them again, so followers and nodes that are down cost nothing.
 
 The latest writes are the easiest to lose. So in a storm, each kill meets a *rush*:
 for a moment, the clients send batches without any pause.
+While a storm checks a round, the bursts pause. They would meet no fault, and slow the reads down.
 """
 
 from __future__ import annotations
@@ -58,6 +59,7 @@ class Bursts:
         self._rushes_until_bytes = 0
         self._bytes_before = load.written_bytes
         self._lock = threading.Lock()
+        self.is_paused = False
 
     def start(self, pacer: Pacer, nodes: Collection[str]) -> None:
         """Start the clients of these nodes."""
@@ -112,7 +114,7 @@ class Bursts:
         why_ended = self._load.why_ended(keys.store.room) if self._per_burst else ""
         if why_ended:
             keys.layout.why_light = why_ended
-        is_stopped = why_ended or keys.layout.why_stopped
+        is_stopped = why_ended or keys.layout.why_stopped or self.is_paused
         must_rest = conditions.must_wait() or conditions.is_resting() or self._is_long_after_fault()
         return node in keys.accepting and not (is_stopped or must_rest)
 

@@ -233,6 +233,11 @@ class WriteOnce(ValueWriter, TrafficProbe, SpotChecker, Rusher, MemberFollower, 
         self._suspects = set()
         if audit.goes_on:
             self.keys.owe_no_more()
+            self._pause_load(is_paused=True)
+
+    def _pause_load(self, *, is_paused: bool) -> None:
+        if self._bursts is not None:
+            self._bursts.is_paused = is_paused
 
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
         """See Workload. Each pass reads all acknowledged writes through every node."""
@@ -352,6 +357,7 @@ class WriteOnce(ValueWriter, TrafficProbe, SpotChecker, Rusher, MemberFollower, 
         self.layout = keys.layout
         self._exposed = ()
         self._changes = 1
+        self._pause_load(is_paused=False)
         duty = self._duty(partial(keys.write_through, stage=TrialStage.BASELINE), required=())
         probe = partial(find_unmet, [duty], self.clock)
         if problems := await_no_problems(probe, self.clock, round_.timeout_s):

@@ -132,19 +132,23 @@ ORDER = (
     MD5_TEST,
     CRC_TEST,
     KILL_TEST,
-    ROLL_TEST,
     FAILOVER_TEST,
-    PARTITION_TEST,
-    FULL_COPY_TEST,
-    DOWN_TEST,
-    ROT_TEST,
+    ROLL_TEST,
     POWER_TEST,
+    ROT_TEST,
+    DOWN_TEST,
+    FULL_COPY_TEST,
+    PARTITION_TEST,
     COORDINATOR_TEST,
     STORM_TEST,
     MESSAGE_TEST,
     WRITE_TEST,
 )
-"""A cluster that fails one of the last three may stay damaged."""
+"""The quickest tests, and those that fail most often, come first.
+
+The roll precedes the faults of disks, whose preparation would empty volatile data unnoticed.
+A cluster that fails one of the last three may stay damaged.
+"""
 FAULTS = (
     "BitFlip",
     "BitRot",

@@ -267,6 +267,14 @@ def test_what_the_compose_file_has_is_used_and_left_out():
     assert "wal-crc" not in drafts.tests
 
 
+def test_the_tests_that_tell_most_come_first():
+    """The roll must still see the data in memory, which the move to private disks would drop."""
+    tests = with_keys(with_volumes=["a", "b", "c"], holders=["a"]).tests
+    faults = re.findall(r"cluster\.trial\((\w+)", tests)
+    assert faults[:4] == ["Kill", "Isolate", "RollingRestart", "PowerLoss"]
+    assert faults[-2:] == ["Storm", "BitFlip"]
+
+
 def test_the_mixed_workload_meets_a_partition_before_any_damage():
     """etcd documents linearizability, so its test asserts that."""
     drafts = with_keys(with_volumes=["a", "b", "c"], holders=["a"])
@@ -418,10 +426,9 @@ def test_a_fault_that_would_be_refused_is_not_drafted(facts, fault, reason):
 
 
 def test_clean_restarts_are_drafted_unless_a_stop_would_destroy_something():
-    """They come as a roll, and in the storm."""
+    """They come as a roll."""
     tests = with_keys().tests
     assert 'RollingRestart("etcd")' in tests
-    assert "Restart, RollingRestart" in tests
 
     drafts = with_keys(unkillable={"b": "it has a tmpfs"})
     assert "Restart" not in drafts.tests
