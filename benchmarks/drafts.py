@@ -26,6 +26,12 @@ from drafting import compose_file_of, with_images
 CLUSTERS = {"redis": ("primary", "replica-1"), "etcd": ("a", "b", "c")}
 """The services that run, by the name of their compose file in tests/stores."""
 VERDICTS = (" PASSED", " FAILED")
+BUILD_PROXY = """
+from straybit.backends.containers.engine import find_engine
+from straybit.targets.compose.containers.image import proxy_image
+proxy_image(find_engine(), lambda _: None)
+"""
+"""Only the first run on a machine builds that image, so it is not timed."""
 
 
 def write_compose_file(name: str, folder: Path) -> None:
@@ -69,7 +75,8 @@ def main() -> None:
         checkouts = {options.commit: Path(folder), "now": ROOT}
         check_out(options.commit, Path(folder))
         for checkout in checkouts.values():
-            subprocess.run(["make", "-s", ".venv/.dev"], cwd=checkout, check=True)
+            subprocess.run(["make", "-s", ".venv/.ready"], cwd=checkout, check=True)
+            subprocess.run([checkout / ".venv/bin/python", "-c", BUILD_PROXY], check=True)
         print("| cluster | straybit | first verdict, with init | the suite |\n|---|---|---|---|")
         for name in options.only:
             for label, checkout in checkouts.items():

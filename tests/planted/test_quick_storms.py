@@ -196,7 +196,8 @@ def test_the_load_pauses_while_a_round_is_checked(simulated):
         return sum(since <= at < since + 0.8 for _, at in nodes[0].data.values())
 
     audit = next(probes for probes in first.probes if probes.is_audit)
-    assert count_writes(audit.began + 0.1) < 40 < 120 < count_writes(second.faults[0].began)
+    assert count_writes(audit.began + 0.1) < 40
+    assert count_writes(second.faults[0].began) > 120
 
 
 def test_the_kinds_that_were_not_reached_share_a_line(simulated):
