@@ -1,4 +1,4 @@
-"""`straybit report`: regenerate a run's reports from its journal."""
+"""`straybit report`: regenerate a run's reports from its journal, or merge several runs."""
 
 from __future__ import annotations
 
@@ -17,11 +17,14 @@ from straybit.cli._errors import one_line
 from straybit.cli._findings import describe_missing_journal
 from straybit.cli._protection import print_map
 from straybit.cli._screen import Screen, busy
+from straybit.cli._suites import print_suite
 from straybit.cli.disrupt import print_report
 from straybit.disk import DiskFull
 from straybit.journal.file import JOURNAL, JournalError, read_journal
 from straybit.journal.records import Detail, Trial
 from straybit.journal.result import RunResult, exit_code
+from straybit.report.merge.files import MERGED_FOLDER, merge_runs
+from straybit.report.merge.jobs import needs_merge
 from straybit.report.write import write_reports
 from straybit.search.campaign.files import is_campaign
 from straybit.search.campaign.files import rewrite as rewrite_campaign
@@ -36,26 +39,29 @@ from straybit.search.protection.report import rewrite as rewrite_protection
 @click.option(
     "--out",
     type=click.Path(path_type=Path, file_okay=False),
-    default=JOINED_FOLDER,
-    show_default=True,
-    help="Folder for the reports of joined shards.",
+    help=f"Folder for a merged report. Default: {MERGED_FOLDER}, or {JOINED_FOLDER} for shards.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print only the result, as JSON.")
-def command(folders: tuple[Path, ...], out: Path, as_json: bool) -> None:
+def command(folders: tuple[Path, ...], out: Path | None, as_json: bool) -> None:
     """Write result.json, report.html, summary.md and junit.xml of a run again, from its journal.
 
     DIR is the folder of any run: a suite, a campaign, a scenario, and so on.
-    The folders of `straybit disrupt --shard` are joined, and none may be missing.
+    The folders of several pytest runs, or a folder that contains them, are merged into one report.
+    The folders of `straybit disrupt --shard` are joined. No part of either may be missing.
     The exit code is that of the run, or 2 if the journal is damaged.
     """
-    folder = folders[0]
-    kind, *_ = map(_kind_of_run, folders)
-    if len(folders) > 1 or (kind == "disrupt" and is_shard(folder)):
-        with one_line():
-            result = join_shards(folders, out)
-        folder = out
+    if needs_merge(folders):
+        kind, folder = "pytest", out or MERGED_FOLDER
+        result = _merge(folders, folder)
     else:
-        result = _regenerate(folder, kind)
+        folder = folders[0]
+        kind, *_ = map(_kind_of_run, folders)
+        if len(folders) > 1 or (kind == "disrupt" and is_shard(folder)):
+            folder = out or JOINED_FOLDER
+            with one_line():
+                result = join_shards(folders, folder)
+        else:
+            result = _regenerate(folder, kind)
 
     if kind == "disrupt" and not as_json:
         print_report(folder, prints_json=False)
@@ -64,8 +70,20 @@ def command(folders: tuple[Path, ...], out: Path, as_json: bool) -> None:
     elif kind == "protection":
         print_map(folder, result, as_json=as_json)
     else:
-        Screen(as_json=as_json).show(result, folder)
+        screen = Screen(as_json=as_json)
+        if result.tests:
+            print_suite(result, screen)
+        screen.show(result, folder)
     sys.exit(exit_code(result.verdict))
+
+
+def _merge(folders: tuple[Path, ...], out: Path) -> RunResult:
+    with one_line(), busy("merging"):
+        result = merge_runs(folders, out)
+    if len(folders) == 1 and not (folders[0] / "report.html").exists():
+        with suppress(OSError):  # a job that was killed gets its own reports, too
+            write_reports(folders[0])
+    return result
 
 
 def _regenerate(folder: Path, kind: str) -> RunResult:

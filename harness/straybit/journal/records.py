@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
 from straybit.journal.service_lines import ServiceLine
 from straybit.journal.storms import StormRecord
@@ -56,6 +57,15 @@ class JournalRecord(msgspec.Struct, frozen=True):
     """A line of the journal. Each subclass has a name in `EVENTS`."""
 
 
+class MergedJob(msgspec.Struct, frozen=True, kw_only=True):
+    """A pytest run that `straybit report` has merged with others."""
+
+    folder: str
+    run_id: str
+    seed: int
+    replay: str
+
+
 class RunStarted(JournalRecord, frozen=True, kw_only=True):
     """The first line of every journal. `bin_s` is the width of a `Sample`'s bin, in seconds.
 
@@ -86,6 +96,7 @@ class RunStarted(JournalRecord, frozen=True, kw_only=True):
     bin_s: float = 0.5
     replay: str = ""
     not_tested: tuple[str, ...] = ()
+    jobs: tuple[MergedJob, ...] = ()
 
 
 class SubRun(JournalRecord, frozen=True, kw_only=True):
@@ -334,9 +345,17 @@ class Detail(JournalRecord, frozen=True, kw_only=True):
 
 
 class Suite(JournalRecord, frozen=True, kw_only=True):
-    """The ids of the tests that pytest is about to run."""
+    """The ids of the `tests` that pytest is about to run, and what a merge needs to know."""
 
     tests: tuple[str, ...]
+    collected: tuple[str, ...] | None = None
+    """The same with the deselected tests that use straybit; None if that was not recorded."""
+    before_split: tuple[str, ...] = ()
+    """The tests of all jobs together, if pytest-split has chosen those of this one."""
+    repeats: dict[str, str] = {}
+    """For each id that pytest-repeat has made, the id without the number of the repetition."""
+    target_crc: int | None = None
+    """The checksum of the file that `--straybit-target` names. Many projects use the same name."""
 
 
 class SuiteTestStarted(JournalRecord, frozen=True, kw_only=True):
@@ -434,6 +453,12 @@ class SuiteTest(JournalRecord, frozen=True, kw_only=True):
     """The folder with the logs of its cluster, relative to the report."""
     not_tested: tuple[str, ...] = ()
     """The gaps of the run that no earlier test has named."""
+    repeat_of: str = ""
+    """Its id without the number of the repetition, if pytest-repeat has added one."""
+    summary: AttemptSummary | None = None
+    """None without a trial, and in the journals of versions up to 0.8."""
+    earlier_summaries: tuple[AttemptSummary, ...] = ()
+    """The earlier attempts that failed or saw harm."""
 
     @property
     def reason(self) -> str:

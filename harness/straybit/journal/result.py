@@ -18,6 +18,7 @@ from straybit.journal.records import (
     Interrupted,
     JournalRecord,
     LogLine,
+    MergedJob,
     Phase,
     Recovery,
     RestoreStage,
@@ -122,6 +123,7 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
     tests: tuple[SuiteTest, ...] = ()
     counts: dict[str, int] = {}
     incomplete: str = ""
+    jobs: tuple[MergedJob, ...] = ()
 
     @property
     def faults(self) -> tuple[Trial, ...]:

@@ -47,9 +47,11 @@ def list_tests(events: Sequence[JournalRecord]) -> tuple[SuiteTest, ...]:
     others: list[SuiteTest] = []
     for event in events:
         match event:
-            case Suite(tests=ids):
+            case Suite(tests=ids, repeats=repeats):
                 for index, id_ in enumerate(ids):
-                    numbered[index] = SuiteTest(id=id_, number=index, status=NOT_RUN)
+                    numbered[index] = SuiteTest(
+                        id=id_, number=index, status=NOT_RUN, repeat_of=repeats.get(id_, "")
+                    )
             case SuiteTestStarted(number=number):
                 numbered[number] = msgspec.structs.replace(numbered[number], status=INTERRUPTED)
             case SuiteTest(number=int(number)):

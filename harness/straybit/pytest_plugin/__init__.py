@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import attempts, reports, summary
+from straybit.pytest_plugin import attempts, reports, summary, workers
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
@@ -28,6 +28,7 @@ from straybit.pytest_plugin.reports import (
     UNREAD,
     ClusterTest,
 )
+from straybit.pytest_plugin.selection import SELECTION, Selection
 from straybit.pytest_plugin.suite_target import require_suite_target
 
 if TYPE_CHECKING:
@@ -148,10 +149,17 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
         start_check(early_config)
 
 
+@pytest.hookimpl(tryfirst=True, specname="pytest_configure")
+def pytest_configure_selection(config: pytest.Config) -> None:
+    """Register `Selection` before pytest-split registers its hooks."""
+    config.pluginmanager.register(Selection(config), SELECTION)
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(reports, "straybit-reports")
     config.pluginmanager.register(attempts, "straybit-attempts")
+    config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(Progress(config), "straybit-progress")
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
@@ -412,6 +420,8 @@ def cluster(
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
 
+    if not isinstance(straybit_target, Topology):
+        workers.refuse_shared_application(request.node, straybit_target)
     starting.advise_pytest_options(request)
     max_writes = starting.parse_max_writes(setting(request.config, "max-writes"))
     test = ClusterTest(
@@ -425,6 +435,8 @@ def cluster(
     test.options.update(
         _changed_settings(storm=setting(request.config, "storm"), **{"max-writes": str(max_writes)})
     )
+    if previous := request.node.stash.get(CLUSTER_TEST, None):
+        test.earlier_summaries = previous.list_bad_attempts()
     request.node.stash[CLUSTER_TEST] = test
     tries = attempts.attempts_of(request.node)
     test.earlier_attempts = list(tries.earlier)

@@ -25,8 +25,9 @@ _KEPT_OPTIONS = (
     "--confcutdir",
     "--import-mode",
     "-p",
+    "--count",  # of pytest-repeat, which is part of a test's id
 )
-"""pytest's options that decide how a test is found and configured. Each takes a value."""
+"""The options that decide how a test is found and configured. Each takes a value."""
 
 
 def repeat_command(

@@ -57,6 +57,13 @@ class Progress(logging.Handler):
         if not self._is_quiet:
             self._write_line(gate.quote(f"{test}: {text}"))
 
+    def report_failure(self, test: str, sentence: str) -> None:
+        """Print why a test has just failed, below pytest's line of progress."""
+        terminal = self._config.pluginmanager.get_plugin("terminalreporter")
+        if terminal is not None and not self._is_quiet:
+            _end_with_percentage(terminal)
+            self.report_step(test, sentence)
+
     def _write_line(self, line: str) -> None:
         from straybit.pytest_plugin.screen import Screen  # noqa: PLC0415 - as above
 
@@ -111,3 +118,13 @@ class Progress(logging.Handler):
     def pytest_enter_pdb(self) -> None:
         """Leave the terminal to the debugger."""
         self._display.close()
+
+
+def _end_with_percentage(terminal: pytest.TerminalReporter) -> None:
+    """End a line of letters as pytest would, for which it has no public way.
+
+    With `-v`, each line has its percentage already, and pytest always writes the last one.
+    """
+    has_letters = terminal.verbosity <= 0 and terminal._tw.width_of_current_line
+    if has_letters and terminal._show_progress_info and not terminal._is_last_item:
+        terminal._write_progress_information_filling_space()

@@ -6,9 +6,11 @@ Only a run that uses straybit imports this module. With xdist, only the controll
 from __future__ import annotations
 
 import os
+import zlib
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 import msgspec
 import pytest
@@ -17,13 +19,15 @@ from straybit.apps.scan.pytest.options import SEED, is_on, report_folder, settin
 from straybit.backends.threads import DeferredSignals
 from straybit.disk import DiskFull, replace_file
 from straybit.journal.head import describe_run
-from straybit.journal.records import PytestResult, RunStarted
+from straybit.journal.records import PytestResult, RunStarted, Suite
 from straybit.journal.suite import ERROR, FAILED, RERUN
 from straybit.pytest_plugin.commands import repeat_command
+from straybit.pytest_plugin.progress import PROGRESS
 from straybit.pytest_plugin.reports import (
     FAILURE,
     REPEAT,
     RUN_ID,
+    SENTENCE,
     SPOOL,
     SUMMARY,
     UNREAD,
@@ -46,9 +50,9 @@ _CRASH = "???"
 
 
 class SuiteRecorder:
-    """Records a run whose tests have these ids. It never raises OSError."""
+    """Records a run. `suite` has members of its `Suite`. It never raises OSError."""
 
-    def __init__(self, session: pytest.Session, ids: Sequence[str]) -> None:
+    def __init__(self, session: pytest.Session, suite: Mapping[str, Any]) -> None:
         config = session.config
         self._session = session
         self._config = config
@@ -66,7 +70,8 @@ class SuiteRecorder:
         self._last_lines: list[str] = []
 
         delete_old_logs(report_folder(config), config.stash[RUN_ID])
-        self._journal = SuiteJournal(_choose_folder(config), _describe_run(config), ids)
+        tests = msgspec.convert({**suite, "target_crc": _checksum_target(config)}, Suite)
+        self._journal = SuiteJournal(_choose_folder(config), _describe_run(config), tests)
         # A check forks this process, and handles signals itself.
         self._termination = None if is_on(config, "check") else TerminationHandler(session)
 
@@ -84,6 +89,8 @@ class SuiteRecorder:
         """Take the report of one phase, and record the test if that was its last."""
         if not self._is_open:
             return
+        if sentence := getattr(report, SENTENCE, ""):
+            self._config.stash[PROGRESS].report_failure(report.head_line or report.nodeid, sentence)
         key = (report.nodeid, getattr(report, "node", None))
         if report.when == "setup" and key in self._running:
             # Older versions of pytest-rerunfailures report no teardown of a failed attempt.
@@ -112,6 +119,8 @@ class SuiteRecorder:
             test = msgspec.convert(getattr(last, SUMMARY), ReportedTest)
         elif spool and (spooled := spool.read_test()):
             test = spooled
+        elif earlier := [report for report in reports if hasattr(report, SUMMARY)]:
+            test = msgspec.convert(getattr(earlier[-1], SUMMARY), ReportedTest)  # a rerun crashed
         elif has_failed or not is_finished:
             test = ReportedTest(test=last.nodeid, repeat=repeat_command(self._config, last.nodeid))
         else:
@@ -219,7 +228,8 @@ class SuiteRecorder:
                 f"straybit: flips that were acknowledged but may not have been read: {self._unread}"
             )
         width = self._config.get_terminal_writer().fullwidth if terminal.isatty else None
-        lines = list(self._summary.render(width=width, has_colours=terminal.hasmarkup))
+        tests = self._journal.tests
+        lines = list(self._summary.render(tests, width=width, has_colours=terminal.hasmarkup))
         if lines:
             terminal.section("straybit")
         for line in lines:
@@ -248,6 +258,18 @@ def _choose_folder(config: pytest.Config) -> Path:
     """Return the folder of the report, which must not replace that of a check."""
     folder = report_folder(config)
     return folder / "pytest" if is_on(config, "check") else folder
+
+
+def _checksum_target(config: pytest.Config) -> int | None:
+    """Return the CRC-32 of the compose file or description that the run names, if any."""
+    if not (name := setting(config, "target")):
+        return None
+    from straybit.pytest_plugin.starting import locate_target  # noqa: PLC0415 - slow
+
+    try:
+        return zlib.crc32(Path(locate_target(config, name)).read_bytes())
+    except OSError:
+        return None
 
 
 def _describe_run(config: pytest.Config) -> RunStarted:

@@ -20,6 +20,7 @@ from straybit.pytest_plugin.commands import repeat_command
 
 if TYPE_CHECKING:
     from straybit.chaos.trial.trials import Trials
+    from straybit.journal.attempts import AttemptSummary
     from straybit.journal.data_checks import DataCheck
     from straybit.journal.records import TimelineSpan
     from straybit.journal.service_lines import ServiceLine
@@ -40,6 +41,7 @@ class ClusterTest:
     `needs_pytest` means that `straybit replay` would lack the target, its traffic or its probe.
     `pace` is the factor of slow motion; the budgets in records are already multiplied by it.
     `earlier_attempts` says why each earlier attempt had no verdict.
+    `status` is that of its first phase that did not pass.
     """
 
     options: dict[str, str]
@@ -54,6 +56,8 @@ class ClusterTest:
     log: tuple[ServiceLine, ...] = ()
     pace: float = 1.0
     earlier_attempts: list[str] = field(default_factory=list)
+    earlier_summaries: tuple[AttemptSummary, ...] = ()
+    status: str = ""
     storm_recorder: StormRecorder | None = None
     kept_logs: Path | None = None
     untested: Mapping[str, str] = field(default_factory=dict)
@@ -73,6 +77,16 @@ class ClusterTest:
             return False
         record = self.trials.made[-1].record
         return record is None or record.outcome not in DANGEROUS
+
+    def list_bad_attempts(self) -> tuple[AttemptSummary, ...]:
+        """Return the attempts up to this one that failed or saw harm. Another one may not."""
+        from straybit.report.suite.cells import summarize_attempt  # noqa: PLC0415 - as above
+        from straybit.report.suite.story import ReportedTest  # noqa: PLC0415 - as above
+
+        summary = summarize_attempt(_with_evidence(ReportedTest(test=""), self), self.status)
+        if summary is None or not (summary.saw_harm or self.status == "failed"):
+            return self.earlier_summaries
+        return (*self.earlier_summaries, summary)
 
 
 CLUSTER_TEST: pytest.StashKey[ClusterTest] = pytest.StashKey()
@@ -103,6 +117,8 @@ SPOOL = "straybit_spool"
 """The name of the test's `StormSpool`."""
 FAILURE = "straybit_failure"
 """Why and where a phase failed: members of a `PytestResult` as built-in types."""
+SENTENCE = "straybit_sentence"
+"""Why a phase failed, in one line."""
 USES_STRAYBIT = "straybit_used"
 """Set if the test or module uses straybit."""
 
@@ -275,6 +291,9 @@ def _attach_evidence(
     if report.failed:
         failure = items.describe_failure(item, call, report, storms=test.storms)
         vars(report)[FAILURE] = items.export(failure)
+        vars(report)[SENTENCE] = items.sentence_of(call, failure)
+        is_error = report.when != "call" or hasattr(report, UNPROVEN)
+        test.status = test.status or ("error" if is_error else "failed")
     if report.when == "teardown":
         vars(report)[SUMMARY] = items.export(_with_evidence(describe_item(item), test))
 
@@ -292,6 +311,7 @@ def describe_item(item: pytest.Item) -> ReportedTest:
         about=test.about,
         pace=test.pace,
         earlier_attempts=tuple(test.earlier_attempts),
+        earlier_summaries=test.earlier_summaries,
         kept_logs=str(test.kept_logs or ""),
         untested=dict(test.untested),
         not_tested=(*test.find_gaps(), *_declared_gaps(item)),

@@ -6,15 +6,17 @@ Every pytest run imports this module, so it imports as little as possible.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Generator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from straybit.apps.scan.pytest.options import is_on, report_folder
-from straybit.pytest_plugin.reports import RUN_ID, USES_STRAYBIT, is_reported
+from straybit.pytest_plugin.reports import RUN_ID, USES_STRAYBIT
+from straybit.pytest_plugin.selection import SELECTION, Selection
 
 if TYPE_CHECKING:
     from straybit.pytest_plugin.recorder import SuiteRecorder
@@ -25,18 +27,25 @@ def plugin_for(config: pytest.Config) -> object:
     return _WorkerHooks() if hasattr(config, "workerinput") else _SummaryHooks(config)
 
 
+def _selection_of(session: pytest.Session) -> Selection:
+    selection = session.config.pluginmanager.get_plugin(SELECTION)
+    assert isinstance(selection, Selection), "it is registered in every run"
+    return selection
+
+
 def _starts_journal(session: pytest.Session) -> bool:
     """Return whether the collected tests call for a journal before any of them has run.
 
     A check collects them again in other processes, which must not touch the journal.
     """
-    return not is_on(session.config, "check") and any(map(is_reported, session.items))
+    return not is_on(session.config, "check") and _selection_of(session).uses_straybit(session)
 
 
 def _marker(config: pytest.Config) -> Path:
     """Return the file by which xdist's workers tell the controller that tests use straybit.
 
     The controller knows only the ids of tests, and a worker may crash before its first report.
+    The file has what `Selection` describes.
     """
     return report_folder(config) / f".collected-{config.stash[RUN_ID]}"
 
@@ -45,10 +54,13 @@ class _WorkerHooks:
     @pytest.hookimpl(tryfirst=True)  # before xdist tells the controller
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         if _starts_journal(session):
+            from straybit.disk import replace_file  # noqa: PLC0415 - only if straybit is used
+
             marker = _marker(session.config)
+            selection = json.dumps(_selection_of(session).describe(session))
             with suppress(OSError):  # the controller will say that the folder cannot be written
                 marker.parent.mkdir(parents=True, exist_ok=True)
-                marker.touch()
+                replace_file(marker, selection.encode())
 
 
 class _SummaryHooks:
@@ -57,6 +69,7 @@ class _SummaryHooks:
         self._session: pytest.Session | None = None
         self._recorder: SuiteRecorder | None = None
         self._collected: Sequence[str] | None = None
+        self._selection: dict[str, Any] = {}
         self._unrecorded: list[pytest.TestReport | pytest.CollectReport] = []
         """The reports that came before straybit was known to be in use."""
 
@@ -65,7 +78,8 @@ class _SummaryHooks:
 
         if self._recorder is not None or self._session is None:
             return
-        self._recorder = SuiteRecorder(self._session, self._collected or ())
+        suite = {"tests": tuple(self._collected or ()), **self._selection}
+        self._recorder = SuiteRecorder(self._session, suite)
         for report in self._unrecorded:
             self._recorder.add(report)
         self._unrecorded.clear()
@@ -90,6 +104,7 @@ class _SummaryHooks:
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         ids = [item.nodeid for item in session.items]
+        self._selection = _selection_of(session).describe(session)
         self._end_collection(ids, uses_straybit=_starts_journal(session))
 
     @pytest.hookimpl(optionalhook=True)
@@ -97,8 +112,10 @@ class _SummaryHooks:
         self._end_collection(ids, uses_straybit=self._take_marker())
 
     def _take_marker(self) -> bool:
+        marker = _marker(self._config)
         try:
-            _marker(self._config).unlink()
+            self._selection = json.loads(marker.read_bytes())
+            marker.unlink()
         except OSError:
             return False
         return True

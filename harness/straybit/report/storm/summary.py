@@ -15,13 +15,19 @@ from straybit.report.suite.promises import list_promises
 
 def summarize_storm(storm: StormRecord, *, if_broken: str = "") -> list[str]:
     """Return the headline, the data and the promises of a storm, and then its coverage."""
-    headline, *coverage = describe_storm(storm)
-    return [headline, *describe_checks(storm, if_broken=if_broken), *coverage]
+    _, *coverage = describe_storm(storm)
+    return [headline_of(storm), *describe_checks(storm, if_broken=if_broken), *coverage]
 
 
 def headline_of(storm: StormRecord) -> str:
-    """Return one line with the length of a storm and the verdicts of its rounds."""
-    return next(describe_storm(storm))
+    """Return one line with the length of a storm, its verdicts, and how many rounds had faults."""
+    headline = next(describe_storm(storm))
+    with_faults = sum(any(fault.has_receipt for fault in one.faults) for one in storm.rounds)
+    if with_faults == len(storm.rounds):
+        return headline
+    if not with_faults:
+        return f"{headline}; no fault took effect"
+    return f"{headline}; faults took effect in {_count_rounds(with_faults)}"
 
 
 def describe_result(storm: StormRecord) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from importlib.resources import files
 from typing import Literal
 
@@ -34,12 +34,12 @@ NO_VERDICT = "no verdict"
 def suite_html(view: SuiteView) -> str:
     """Return the page. Its one script only adds conveniences, and no other script may run."""
     script = files("straybit.report").joinpath("templates/suite.js").read_text(encoding="utf-8")
-    plain_rows = [row for row in view.rows if not _is_notable(row)]
-    left_out = set(plain_rows[MAX_PLAIN_ROWS:])
+    plain_entries = [entry for entry in view.entries if not entry.is_notable]
+    left_out = set(plain_entries[MAX_PLAIN_ROWS:])
     return template("suite.html.j2").render(
         view=view,
         result=view.result,
-        rows=[row for row in view.rows if row not in left_out],
+        entries=[entry for entry in view.entries if entry not in left_out],
         script=script,
         script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
         facts=facts,
@@ -53,14 +53,10 @@ def suite_html(view: SuiteView) -> str:
 
 def suite_summary(view: SuiteView) -> str:
     """Return a short table in Markdown, with failures first."""
-    rows = list(filter(_is_notable, view.rows))[:MAX_SUMMARY_ROWS]
+    entries = [entry for entry in view.entries if entry.is_notable][:MAX_SUMMARY_ROWS]
     return template("suite.md.j2").render(
-        view=view, result=view.result, rows=rows, facts=facts, summarize_storm=summarize_storm
+        view=view, result=view.result, entries=entries, facts=facts, summarize_storm=summarize_storm
     )
-
-
-def _is_notable(row: SuiteRow) -> bool:
-    return row.test.uses_straybit or row.needs_attention
 
 
 class _Element(msgspec.Struct, frozen=True):
@@ -81,17 +77,27 @@ class _Case(msgspec.Struct, frozen=True):
 
 
 def suite_junit(view: SuiteView) -> bytes:
-    """Return the XML, with one case for each test.
+    """Return the XML, with one case for each run of a test.
 
     If the run is incomplete and no case would turn it red, one more case says so.
     """
-    cases = [_case_of(row) for row in view.rows]
+    cases = list(_with_unique_names(map(_case_of, view.rows)))
     if view.result.incomplete and not any(row.needs_attention for row in view.rows):
         error = _Element("error", NO_VERDICT, view.result.incomplete)
         cases.append(_Case("straybit", "the run is complete", [error]))
     tags = Counter(element.tag for case in cases for element in case.elements)
     xml = template("suite.xml.j2").render(result=view.result, cases=cases, tags=tags, facts=facts)
     return xml.encode()
+
+
+def _with_unique_names(cases: Iterable[_Case]) -> Iterator[_Case]:
+    """Number the runs of a test: a CI system may keep only one case of each name."""
+    seen: Counter[tuple[str, str]] = Counter()
+    for case in cases:
+        seen[case.classname, case.name] += 1
+        number = seen[case.classname, case.name]
+        name = case.name if number == 1 else f"{case.name} ({number})"
+        yield msgspec.structs.replace(case, name=name)
 
 
 def _case_of(row: SuiteRow) -> _Case:

@@ -6,18 +6,18 @@ from collections.abc import Iterator, Sequence
 
 from straybit.chaos.storm.coverage import coverage_by_kind
 from straybit.journal.records import PytestResult
+from straybit.journal.result import RunResult
 from straybit.journal.suite import SKIPPED
 from straybit.report.suite.story import ReportedTest
 
 
-def list_gaps(test: ReportedTest, results: Sequence[PytestResult]) -> Iterator[str]:
+def list_gaps(test: ReportedTest, results: Sequence[PytestResult], *, name: str) -> Iterator[str]:
     """Yield a line for each gap that a test of straybit knows of. Other tests may repeat some."""
     for reason in dict.fromkeys(test.untested.values()):
         services = [name for name, own in test.untested.items() if own == reason]
         yield f"{', '.join(services)}: {reason}"
     yield from test.not_tested
 
-    name = test.test.rpartition("::")[2]
     for result in results:
         if result.status == SKIPPED:
             reason = result.message.partition("\n")[0]
@@ -28,3 +28,9 @@ def list_gaps(test: ReportedTest, results: Sequence[PytestResult]) -> Iterator[s
             yield f"{name} ended before any {', '.join(kinds)} took effect"
         for subject, reason in storm.left_out.items():
             yield f"{name} left out {subject}: {reason}"
+
+
+def merge_gaps(result: RunResult) -> list[str]:
+    """Return each gap of a run once, beginning with those that merging its jobs has shown."""
+    of_tests = [gap for test in result.tests for gap in test.not_tested]
+    return list(dict.fromkeys([*result.not_tested, *of_tests]))

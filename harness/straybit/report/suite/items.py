@@ -20,12 +20,14 @@ from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.journal.records import PytestResult, SourceExcerpt
 from straybit.journal.storms import StormRecord
 from straybit.quoting import gate
-from straybit.quoting.excerpts import remove_colours
+from straybit.quoting.excerpts import remove_colours, whole_words
+from straybit.report.console.failure import explain_error
 from straybit.report.ids import explain_ids
 from straybit.report.storm.summary import without_printed_test
 from straybit_faults.flip import FlipIdError
 
 MAX_SOURCE_LINES = 14
+MAX_SENTENCE_LENGTH = 400
 MAX_MESSAGE_LENGTH = 2_000
 MAX_TRACEBACK_LENGTH = 8_000
 
@@ -69,6 +71,14 @@ def describe_failure(
         traceback = _clean(report.longreprtext)[-MAX_TRACEBACK_LENGTH:]
     source = _failing_source(item, excinfo)
     return PytestResult(status=report.outcome, message=message, traceback=traceback, source=source)
+
+
+def sentence_of(call: pytest.CallInfo[None], failure: PytestResult) -> str:
+    """Return the line with which the terminal begins a failure, with secrets masked."""
+    error = call.excinfo.value if call.excinfo else None
+    is_from_trial = isinstance(error, TrialFailed | InvalidTrial)
+    text = _clean(explain_error(error)) if error and is_from_trial else failure.message
+    return whole_words(text.strip().partition("\n")[0], 0, MAX_SENTENCE_LENGTH)
 
 
 def message_of(report: pytest.TestReport | pytest.CollectReport) -> str:

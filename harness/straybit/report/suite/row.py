@@ -13,7 +13,6 @@ from straybit.report.ids import notes_on_ids
 from straybit.report.storm.summary import headline_of
 from straybit.report.suite.judged_test import JudgedTest
 from straybit.report.suite.lanes import WriteCounts, join_lanes
-from straybit.report.suite.outage import longest_outage_s
 from straybit.report.suite.promises import mixed_trials
 from straybit.report.suite.span_view import SpanView
 from straybit.report.suite.tones import Tone
@@ -37,7 +36,6 @@ class SuiteRow(JudgedTest):
         ]
         self.catches = [view for view in self.trials if view.trial.flips]
         self.recoveries = list(filter(self._is_notable_recovery, self.spans))
-        self.longest_outage_s = longest_outage_s((view.trial for view in self.trials), test.storms)
 
     def _spans_of(self, trial_number: int) -> list[SpanView]:
         return [view for view in self.spans if view.span.trial == trial_number]

@@ -18,6 +18,7 @@ from straybit.chaos.trial.repair import Repair
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.journal import records
+from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import SourceExcerpt, SpanKind, TimelineSpan
 from straybit.journal.service_lines import ServiceLine
@@ -42,6 +43,7 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     about: dict[str, Any] = {}
     pace: float = 1.0
     earlier_attempts: tuple[str, ...] = ()
+    earlier_summaries: tuple[AttemptSummary, ...] = ()
     trials: tuple[records.Trial, ...] = ()
     alarms: tuple[records.Alarm, ...] = ()
     recoveries: tuple[records.Recovery, ...] = ()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass
 
 from straybit.journal import suite
@@ -14,7 +14,10 @@ from straybit.journal.result import RunResult
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.storm.spans import slowest_recoveries
 from straybit.report.storm.summary import checks_of
+from straybit.report.suite.entry import SuiteEntry
+from straybit.report.suite.gaps import merge_gaps
 from straybit.report.suite.lanes import WriteCounts, notes_on_own_data
+from straybit.report.suite.rates import base_id, tally_tests
 from straybit.report.suite.row import SuiteRow
 from straybit.report.suite.span_view import SpanView
 from straybit.report.suite.tones import Tone
@@ -28,11 +31,13 @@ from straybit.report.suite.wording import (
 class SuiteView:
     """A whole run. Each list has the most urgent first.
 
+    `rows` has each run of a test, and `entries` each test with all its runs.
     `catches` groups the trials that had the same fault and the same fate.
     """
 
     result: RunResult
     rows: list[SuiteRow]
+    entries: list[SuiteEntry]
     catches: list[list[TrialView]]
     recoveries: list[SpanView]
 
@@ -57,7 +62,13 @@ class SuiteView:
             if not any(row.defences for row in self.rows):
                 parts.append(describe_defences(result.defended))
             parts.append(f"backend {result.backend}")
-        return ", ".join([*parts, f"seed {result.seed}"])
+        seeds = dict.fromkeys(str(job.seed) for job in result.jobs) or [str(result.seed)]
+        parts.append(f"{'seed' if len(seeds) == 1 else 'seeds'} {', '.join(seeds)}")
+        if result.jobs:
+            parts.append(
+                f"merged from {len(result.jobs)} {'job' if len(result.jobs) == 1 else 'jobs'}"
+            )
+        return ", ".join(parts)
 
     @property
     def writes(self) -> WriteCounts | None:
@@ -89,22 +100,22 @@ class SuiteView:
 
     @property
     def statuses(self) -> Counter[str]:
-        """The number of rows with each status."""
-        return Counter(row.test.status for row in self.rows)
+        """The number of tests with each status."""
+        return Counter(entry.status for entry in self.entries)
 
     @property
     def warning(self) -> str:
         """What is wrong with the run that no single test shows."""
         if self.result.incomplete:
             return f"This run is incomplete: {self.result.incomplete}."
-        if self.result.reasons and suite.ERROR not in self.statuses:
+        if self.result.reasons and not any(row.test.status == suite.ERROR for row in self.rows):
             return f"No verdict: {self.result.reasons[0]}."
         return ""
 
     @property
     def not_tested(self) -> list[str]:
         """A line for each gap."""
-        return [gap for test in self.result.tests for gap in test.not_tested]
+        return merge_gaps(self.result)
 
     @property
     def notes(self) -> list[str]:
@@ -131,6 +142,7 @@ def view_suite(result: RunResult) -> SuiteView:
         SuiteRow(test, result, anchor=f"test-{number}")
         for number, test in enumerate(result.tests, 1)
     ]
+    entries = _group_rows(rows, result)
     rows.sort(key=lambda row: (suite.status_rank(row.test.status), not row.test.uses_straybit))
     groups: dict[tuple[str, str, Tone], list[TrialView]] = {}
     for row in rows:
@@ -141,4 +153,18 @@ def view_suite(result: RunResult) -> SuiteView:
     for row in rows:
         recoveries += [SpanView(span, row) for span in slowest_recoveries(row.test.storms)]
     recoveries.sort(key=lambda view: (view.tone is not Tone.BAD, -view.share))
-    return SuiteView(result, rows, catches, recoveries)
+    return SuiteView(result, rows, entries, catches, recoveries)
+
+
+def _group_rows(rows: list[SuiteRow], result: RunResult) -> list[SuiteEntry]:
+    by_id = defaultdict(list)
+    for row in rows:
+        by_id[base_id(row.test)].append(row)
+    tallies = tally_tests(result.tests, result.trials)
+    entries = [SuiteEntry(tally, by_id[tally.id]) for tally in tallies]
+    return sorted(entries, key=_rank_entry)
+
+
+def _rank_entry(entry: SuiteEntry) -> tuple[bool, int, bool]:
+    uses_straybit = any(row.test.uses_straybit for row in entry.rows)
+    return not entry.needs_attention, suite.status_rank(entry.status), not uses_straybit

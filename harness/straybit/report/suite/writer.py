@@ -14,24 +14,31 @@ from straybit.chaos.history.file import HISTORIES, append_histories
 from straybit.disk import naming_errors
 from straybit.journal import records
 from straybit.journal.file import JOURNAL, Journal
-from straybit.journal.suite import ERROR, FAILED, INTERRUPTED, RERUN, status_rank
+from straybit.journal.suite import ERROR, FAILED, INTERRUPTED, RERUN, list_tests, status_rank
+from straybit.report.suite.cells import summarize_attempt
 from straybit.report.suite.gaps import list_gaps
 from straybit.report.suite.story import ReportedTest
 from straybit.report.write import REPORTS, write_reports
 
 
 class SuiteJournal:
-    """Replaces the journal in `folder` with one for the tests that have these ids.
+    """Replaces the journal in `folder` with one for a suite, or for the tests with these ids.
 
     The old reports are deleted first, so that a killed run leaves none that passes.
     Tests go on if the folder cannot be written: only `finish` raises OSError.
     """
 
-    def __init__(self, folder: Path, head: records.RunStarted, ids: Sequence[str]) -> None:
+    def __init__(
+        self, folder: Path, head: records.RunStarted, suite: records.Suite | Sequence[str]
+    ) -> None:
+        if not isinstance(suite, records.Suite):
+            suite = records.Suite(tests=tuple(suite))
         self._folder = folder
+        self._repeats = suite.repeats
+        self._events: list[records.JournalRecord] = []
         self._unfinished: dict[str, deque[int]] = defaultdict(deque)
         """The numbers of tests by id. With `--keep-duplicates`, an id can have several."""
-        for number, id_ in enumerate(ids):
+        for number, id_ in enumerate(suite.tests):
             self._unfinished[id_].append(number)
         self._trial_count = 0
         self.not_tested: dict[str, None] = {}
@@ -39,16 +46,18 @@ class SuiteJournal:
         self._descriptions: list[dict[str, Any]] = []
         self._error: OSError | None = None
         try:
-            with naming_errors(folder):
-                folder.mkdir(parents=True, exist_ok=True)
-            for name in (*REPORTS, JOURNAL, HISTORIES):
-                (folder / name).unlink(missing_ok=True)
-            self._journal = Journal(folder / JOURNAL)
+            self._journal = replace_journal(folder)
         except OSError as error:
             self._error = error
-        self._write(head, records.Suite(tests=tuple(ids)))
+        self._write(head, suite)
+
+    @property
+    def tests(self) -> tuple[records.SuiteTest, ...]:
+        """All tests in the order of the suite, even if the journal cannot be written."""
+        return list_tests(self._events)
 
     def _write(self, *events: records.JournalRecord) -> None:
+        self._events += events
         if self._error is not None:
             return
         try:
@@ -76,7 +85,7 @@ class SuiteJournal:
         """Record what a test did, and return its status. `round_histories` are lines of JSON."""
         if test.about and test.about not in self._descriptions:
             self._descriptions.append(test.about)
-            self._write(records.Detail(of="pytest", data=_shared_conditions(self._descriptions)))
+            self._write(records.Detail(of="pytest", data=shared_conditions(self._descriptions)))
 
         statuses = [result.status for result in results if result.status != RERUN]
         if not (is_finished and statuses):
@@ -85,7 +94,9 @@ class SuiteJournal:
         numbers = self._unfinished[test.test]
         first_trial = self._trial_count
         self._trial_count += len(test.trials)
-        gaps = dict.fromkeys(list_gaps(test, results) if uses_straybit else ())
+        repeat_of = self._repeats.get(test.test, "")
+        name = (repeat_of or test.test).rpartition("::")[2]
+        gaps = dict.fromkeys(list_gaps(test, results, name=name) if uses_straybit else ())
         new_gaps = tuple(gap for gap in gaps if gap not in self.not_tested)
         self.not_tested |= gaps
         record = records.SuiteTest(
@@ -108,6 +119,9 @@ class SuiteJournal:
             storms=test.storms,
             kept_logs=test.kept_logs and os.path.relpath(test.kept_logs, self._folder),
             not_tested=new_gaps,
+            repeat_of=repeat_of,
+            summary=summarize_attempt(test, status),
+            earlier_summaries=test.earlier_summaries,
         )
         self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)
         self._store_histories(test, round_histories)
@@ -139,6 +153,15 @@ class SuiteJournal:
         return self._folder / "report.html"
 
 
+def replace_journal(folder: Path) -> Journal:
+    """Delete the files of an earlier run, and begin a new journal. Raises OSError."""
+    with naming_errors(folder):
+        folder.mkdir(parents=True, exist_ok=True)
+    for name in (*REPORTS, JOURNAL, HISTORIES):
+        (folder / name).unlink(missing_ok=True)
+    return Journal(folder / JOURNAL)
+
+
 def _name_trials(test: ReportedTest, status: str) -> Iterator[records.Trial]:
     """Yield the trials under the name of their test.
 
@@ -154,7 +177,7 @@ def _name_trials(test: ReportedTest, status: str) -> Iterator[records.Trial]:
         )
 
 
-def _shared_conditions(descriptions: Sequence[dict[str, Any]]) -> dict[str, Any]:
+def shared_conditions(descriptions: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Return a description that is true of the clusters of all tests.
 
     A defence counts as on or off only if it was so in every test.

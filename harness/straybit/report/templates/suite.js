@@ -57,7 +57,7 @@ document.addEventListener("click", ({ target }) => {
   if (target.matches(".command button")) copyCommand(target);
 });
 document.addEventListener("toggle", ({ target }) => parseStory(target), true);
-addEventListener("beforeprint", () => rows.forEach(parseStory));
+addEventListener("beforeprint", () => document.querySelectorAll(".test, .repetition").forEach(parseStory));
 filter.hidden = false;
 document.body.classList.add("scripted");
 openRow(location.hash);
