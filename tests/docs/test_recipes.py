@@ -36,6 +36,7 @@ FIRST_WITH_NODE_24 = {
     "actions/cache/restore": 5,
     "actions/cache/save": 5,
     "actions/checkout": 5,
+    "actions/download-artifact": 7,
     "actions/setup-python": 6,
     "actions/upload-artifact": 6,
     "docker/login-action": 4,
@@ -88,27 +89,27 @@ def test_a_recipe_stops_without_a_source(path, tmp_path, monkeypatch):
     """Its first installation fails, and names the variable to set."""
     monkeypatch.setenv("STRAYBIT_SOURCE", "")
     recipe = YAML(typ="safe").load(path)
-    (job,) = recipe.get("jobs", recipe)
-    commands = github(recipe, job) if "jobs" in recipe else gitlab(recipe, job)
-    install = next(command for command in commands if "pip install" in command)
-    assert "STRAYBIT_SOURCE: set this CI variable" in call(install, tmp_path, exit_code=1)
+    for job in recipe.get("jobs", recipe):
+        commands = github(recipe, job) if "jobs" in recipe else gitlab(recipe, job)
+        install = next(command for command in commands if "pip install" in command)
+        assert "STRAYBIT_SOURCE: set this CI variable" in call(install, tmp_path, exit_code=1)
 
 
 @pytest.mark.parametrize("path", sorted(ROOT.glob("examples/github-*")), ids=lambda path: path.stem)
 def test_a_workflow_needs_only_its_variable_to_install(path):
     """It can use a path in the repository, and has no cache that needs a dependency file."""
     recipe = YAML(typ="safe").load(path)
-    (job,) = recipe["jobs"].values()
     assert recipe["env"]["STRAYBIT_SOURCE"] == "${{ vars.STRAYBIT_SOURCE }}"
-    assert job["steps"][0]["uses"].startswith("actions/checkout@")
-    assert not any("cache" in step.get("with", {}) for step in job["steps"])
+    for job in recipe["jobs"].values():
+        assert job["steps"][0]["uses"].startswith("actions/checkout@")
+        assert not any("cache" in step.get("with", {}) for step in job["steps"])
 
 
 @pytest.mark.parametrize("path", WORKFLOWS, ids=lambda path: path.stem)
 def test_no_action_declares_node_20(path):
     """To use another action, read its action.yml, and add it to the table."""
-    (job,) = YAML(typ="safe").load(path)["jobs"].values()
-    actions = [step["uses"].split("@v") for step in job["steps"] if "uses" in step]
+    jobs = YAML(typ="safe").load(path)["jobs"].values()
+    actions = [step["uses"].split("@v") for job in jobs for step in job["steps"] if "uses" in step]
     assert actions
     assert [name for name, major in actions if int(major) < FIRST_WITH_NODE_24[name]] == []
 
@@ -117,11 +118,11 @@ def test_no_action_declares_node_20(path):
 def test_a_recipe_checks_out_submodules(path):
     """`STRAYBIT_SOURCE` may name one, and by default both services leave its folder empty."""
     recipe = YAML(typ="safe").load(path)
-    (job,) = recipe.get("jobs", recipe).values()
-    if "jobs" in recipe:
-        assert job["steps"][0]["with"]["submodules"] is True
-    else:
-        assert job["variables"]["GIT_SUBMODULE_STRATEGY"] == "normal"
+    for job in recipe.get("jobs", recipe).values():
+        if "jobs" in recipe:
+            assert job["steps"][0]["with"]["submodules"] is True
+        else:
+            assert job["variables"]["GIT_SUBMODULE_STRATEGY"] == "normal"
 
 
 @pytest.mark.parametrize("path", RECIPES, ids=lambda path: path.stem)
@@ -180,6 +181,33 @@ def test_a_recipe_for_the_chaos_suite_keeps_its_reports(commands, tmp_path, monk
         assert (tmp_path / recipe["chaos"]["artifacts"]["reports"]["junit"]).is_file()
     names = {path.name for path in (tmp_path / kept).rglob("*")}
     assert {"report.html", "junit.xml", "summary.md"} <= names
+
+
+@pytest.mark.linux("timeout command")
+@pytest.mark.parametrize(
+    ("commands", "total", "index"),
+    [(github, "SPLITS", "GROUP"), (gitlab, "CI_NODE_TOTAL", "CI_NODE_INDEX")],
+)
+def test_a_recipe_splits_the_suite_and_merges_it(commands, total, index, tmp_path, monkeypatch):
+    """The simulator stands in for containers. The last job fails until all parts are there."""
+    monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
+    monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-backend=sim -k test_gossip", prepend=" ")
+    monkeypatch.setenv(total, "3")
+    recipe = YAML(typ="safe").load(ROOT / "examples" / f"{commands.__name__}-split.yml")
+    install, run_part = commands(recipe, "chaos")
+    _, *merge = commands(recipe, "report")
+    call(f"straybit init\n{install}", tmp_path)
+    for group in (1, 2, 3):
+        if group == 3:
+            assert "no job ran it" in call("\n".join(merge), tmp_path, exit_code=2)
+        monkeypatch.setenv(index, str(group))
+        call(run_part, tmp_path)
+
+    assert "PASSED" in call("\n".join(merge), tmp_path)
+    if commands is github:
+        assert "merged from 3 jobs" in (tmp_path / "step-summary.md").read_text()
+    else:
+        assert (tmp_path / recipe["report"]["artifacts"]["reports"]["junit"]).is_file()
 
 
 def test_the_projects_workflow_runs_the_first_commands_of_the_readme(tmp_path):

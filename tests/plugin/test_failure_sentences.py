@@ -43,3 +43,12 @@ def test_the_controller_of_xdist_prints_it_once(warm_pytest, tmp_path):
     write_project(tmp_path, SUITE)
     output = warm_pytest.run(tmp_path, SIM, "-n2", "-k", "not last").stdout.str()
     assert len(re.findall(SENTENCE, output.partition("FAILURES")[0], re.MULTILINE)) == 1
+
+
+def test_a_frame_without_source_does_not_crash_the_run(warm_pytest, tmp_path):
+    """A fault checks its arguments in an `__init__` that `dataclass` has generated."""
+    source = "from straybit import *\ndef test_a(cluster): Storm(faults=[Kill, Pause], rounds=1)"
+    write_project(tmp_path, source)
+    done = warm_pytest.run(tmp_path, SIM)
+    assert done.ret == pytest.ExitCode.TESTS_FAILED
+    assert "\ntest_a: rounds=1 is too few" in done.stdout.str()

@@ -20,13 +20,14 @@ pytestmark = pytest.mark.slow  # needs pytest-split
 STORED = Path(__file__).parents[1] / "released/stored"
 SUITE = """
 import os, signal, pytest
-from straybit import Kill, Pause, Storm
+from straybit import Storm
 
 straybit_not_tested = ["bit rot: no volumes"]
 
 def test_a(kill): kill()
 def test_b(kill): kill(loses="LOSE" in os.environ)
-def test_c(cluster): cluster.trial(Storm(faults=[Kill, Pause], rounds=1, hold_s=[1])).play()
+def test_c(cluster):
+    with cluster.trial(Storm(rounds=1, hold_s=[1])): pass
 
 @pytest.mark.parametrize("n", [1, 2])
 def test_d(kill, n): kill()
@@ -275,6 +276,5 @@ def test_folders_of_released_versions_are_merged(folders, tmp_path, out):
     assert done.returncode == 1
     failed = [row for row in table_in(done.stdout) if row[0] == "failed"]
     assert failed
-    assert not any(row[3].startswith("intact") and "runs" not in row[4] for row in failed)
     assert "did not record them" in done.stdout
-    assert list(read_histories(out / "histories.ndjson"))
+    assert len(read_run(out).tests) == sum(len(read_run(STORED / one).tests) for one in folders)

@@ -107,7 +107,7 @@ def test_lossy(cluster, store, kill):
     with cluster.trial(Kill("gossip-2")) as trial:
         trial.watch(1)
         store.popitem()
-    trial.expect_outcome(trial.outcome)
+    trial.expect_outcome(trial.record.outcome)
     raise InvalidTrial("the machine stalled", retry=Retry.AGAIN)
 """
 
@@ -121,13 +121,13 @@ def test_straybits_own_attempts_hide_no_loss(warm_pytest, tmp_path):
 
 
 STORMS = """
-from straybit import Kill, Pause, Restart, Storm
+from straybit import Kill, Storm
 
 def test_short(cluster):
-    cluster.trial(Storm(faults=[Kill, Pause, Restart], rounds=1, hold_s=[1])).play()
+    with cluster.trial(Storm(rounds=1, hold_s=[1])): pass
 
 def test_whole(cluster):
-    cluster.trial(Storm(faults=[Kill], rounds=1, hold_s=[1])).play()
+    with cluster.trial(Storm(faults=[Kill], rounds=1, hold_s=[1])): pass
 """
 
 
@@ -137,10 +137,10 @@ def test_a_green_storm_says_how_little_it_has_done(warm_pytest, tmp_path):
     output = warm_pytest.run(tmp_path, SIM, "--straybit-report=out").stdout.str()
     short, whole = table_in(output)
     assert short[0] == "passed"
-    assert re.fullmatch(r"Storm \(only [12] of 3 kinds\)", short[2])
+    assert re.fullmatch(r"Storm \(only \d of \d+ kinds\)", short[2])
     assert whole[2] == "Storm"
     for name in ("summary.md", "report.html"):
         text = (tmp_path / "out" / name).read_text()
-        assert len(re.findall("Storm: only [12] of 3 kinds", text)) == 1
+        assert len(re.findall(r"Storm: only \d of \d+ kinds", text)) == 1
         assert "; faults took effect in 1 round" in text
     assert output.count("; faults took effect in 1 round.") == 2

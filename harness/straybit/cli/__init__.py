@@ -39,7 +39,7 @@ COMMANDS = {
     "doctor": "say what this machine can run, and what is missing",
     "sweep": "remove containers that a killed run left behind",
     "snapshot": "restore or discard the snapshot of volumes that a killed run left behind",
-    "report": "write the files of any run again, from its journal",
+    "report": "write the files of any run again, or merge several runs",
 }
 """Each command is in the module of the same name.
 

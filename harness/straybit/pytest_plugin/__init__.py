@@ -420,26 +420,20 @@ def cluster(
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
 
-    if not isinstance(straybit_target, Topology):
-        workers.refuse_shared_application(request.node, straybit_target)
+    workers.refuse_shared_application(request.node, straybit_target)
     starting.advise_pytest_options(request)
     max_writes = starting.parse_max_writes(setting(request.config, "max-writes"))
-    test = ClusterTest(
-        {
-            "defences": straybit_defences,
-            "backend": straybit_backend,
-            "seed": str(straybit_seed),
-            "budgets": ",".join(format_budgets(straybit_budgets)),
-        }
+    options = {
+        "defences": straybit_defences,
+        "backend": straybit_backend,
+        "seed": str(straybit_seed),
+        "budgets": ",".join(format_budgets(straybit_budgets)),
+    }
+    options |= _changed_settings(
+        storm=setting(request.config, "storm"), **{"max-writes": str(max_writes)}
     )
-    test.options.update(
-        _changed_settings(storm=setting(request.config, "storm"), **{"max-writes": str(max_writes)})
-    )
-    if previous := request.node.stash.get(CLUSTER_TEST, None):
-        test.earlier_summaries = previous.list_bad_attempts()
-    request.node.stash[CLUSTER_TEST] = test
+    test = _begin_attempt(request.node, options)
     tries = attempts.attempts_of(request.node)
-    test.earlier_attempts = list(tries.earlier)
     starting.late_harm_of(straybit_systems).check(
         unless_recent=True
     )  # before the system is renewed
@@ -502,6 +496,15 @@ def cluster(
     ):
         yield running
     request.node.user_properties += _junit_properties(storms.other_trials())
+
+
+def _begin_attempt(item: pytest.Item, options: dict[str, str]) -> ClusterTest:
+    """Start the record of a test, with what its earlier attempts have found."""
+    test = ClusterTest(options, earlier_attempts=list(attempts.attempts_of(item).earlier))
+    if previous := item.stash.get(CLUSTER_TEST, None):
+        test.earlier_summaries = previous.list_bad_attempts()
+    item.stash[CLUSTER_TEST] = test
+    return test
 
 
 def _begin_trials(

@@ -44,6 +44,10 @@ def refuse_shared_application(item: pytest.Item, target: object) -> None:
     if worker.get("workercount", 1) < 2:
         return
     from straybit.quoting import gate  # noqa: PLC0415 - only for tests with a cluster
+    from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
+
+    if isinstance(target, Topology):
+        return
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow
 
     file = target.file if isinstance(target, Compose) else target

@@ -44,7 +44,7 @@ def shorten_failure(
     frames = [
         frame
         for frame in excinfo.traceback.cut(path=item.path)
-        if not _is_internal(Path(frame.path))
+        if frame.frame.code.fullsource is not None and not _is_internal(Path(frame.path))
     ]
     representation = excinfo.getrepr(style="value", chain=False)
     if representation.reprcrash is not None:
