@@ -191,7 +191,8 @@ def test_a_recipe_for_the_chaos_suite_keeps_its_reports(commands, tmp_path, monk
 def test_a_recipe_splits_the_suite_and_merges_it(commands, total, index, tmp_path, monkeypatch):
     """The simulator stands in for containers. The last job fails until all parts are there."""
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
-    monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-backend=sim -k test_gossip", prepend=" ")
+    three_tests = "-k 'test_gossip or md5_rejects'"
+    monkeypatch.setenv("PYTEST_ADDOPTS", f"--straybit-backend=sim {three_tests}", prepend=" ")
     monkeypatch.setenv(total, "3")
     recipe = YAML(typ="safe").load(ROOT / "examples" / f"{commands.__name__}-split.yml")
     install, run_part = commands(recipe, "chaos")

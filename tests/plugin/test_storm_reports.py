@@ -155,7 +155,7 @@ def test_rounds_are_not_listed_as_trials(tests, output):
     test = tests["test_no_data"]
     assert len(test.trials) == 1
     assert [span.kind for span in test.spans].count("fault") == 1
-    assert "passed.\n    no data was checked" in summary_of("test_no_data", output)
+    assert "in 1 round.\n    no data was checked" in summary_of("test_no_data", output)
 
 
 @pytest.mark.parametrize(("name", "number"), [("test_harm", 3), ("test_later", 2)])
