@@ -3,6 +3,7 @@
 import re
 
 import pytest
+from lossy_project import SIM, write_project
 from pages import ROOT
 from ruamel.yaml import YAML
 from servers import free_port
@@ -191,13 +192,14 @@ def test_a_recipe_for_the_chaos_suite_keeps_its_reports(commands, tmp_path, monk
 def test_a_recipe_splits_the_suite_and_merges_it(commands, total, index, tmp_path, monkeypatch):
     """The simulator stands in for containers. The last job fails until all parts are there."""
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
-    three_tests = "-k 'test_gossip or md5_rejects'"
-    monkeypatch.setenv("PYTEST_ADDOPTS", f"--straybit-backend=sim {three_tests}", prepend=" ")
+    monkeypatch.setenv("PYTEST_ADDOPTS", SIM, prepend=" ")
     monkeypatch.setenv(total, "3")
     recipe = YAML(typ="safe").load(ROOT / "examples" / f"{commands.__name__}-split.yml")
     install, run_part = commands(recipe, "chaos")
     _, *merge = commands(recipe, "report")
-    call(f"straybit init\n{install}", tmp_path)
+    assert install.endswith(" pytest-split")
+    three_tests = "\n".join(f"def test_{name}(kill): kill()" for name in "abc")
+    write_project(tmp_path / "chaos-tests", three_tests)
     for group in (1, 2, 3):
         if group == 3:
             assert "no job ran it" in call("\n".join(merge), tmp_path, exit_code=2)
