@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import attempts, reports, summary
+from straybit.pytest_plugin import attempts, reports, summary, workers
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
@@ -28,6 +28,7 @@ from straybit.pytest_plugin.reports import (
     UNREAD,
     ClusterTest,
 )
+from straybit.pytest_plugin.selection import SELECTION, Selection
 from straybit.pytest_plugin.suite_target import require_suite_target
 
 if TYPE_CHECKING:
@@ -148,10 +149,17 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
         start_check(early_config)
 
 
+@pytest.hookimpl(tryfirst=True, specname="pytest_configure")
+def pytest_configure_selection(config: pytest.Config) -> None:
+    """Register `Selection` before pytest-split registers its hooks."""
+    config.pluginmanager.register(Selection(config), SELECTION)
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(reports, "straybit-reports")
     config.pluginmanager.register(attempts, "straybit-attempts")
+    config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(Progress(config), "straybit-progress")
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
@@ -412,22 +420,20 @@ def cluster(
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
 
+    workers.refuse_shared_application(request.node, straybit_target)
     starting.advise_pytest_options(request)
     max_writes = starting.parse_max_writes(setting(request.config, "max-writes"))
-    test = ClusterTest(
-        {
-            "defences": straybit_defences,
-            "backend": straybit_backend,
-            "seed": str(straybit_seed),
-            "budgets": ",".join(format_budgets(straybit_budgets)),
-        }
+    options = {
+        "defences": straybit_defences,
+        "backend": straybit_backend,
+        "seed": str(straybit_seed),
+        "budgets": ",".join(format_budgets(straybit_budgets)),
+    }
+    options |= _changed_settings(
+        storm=setting(request.config, "storm"), **{"max-writes": str(max_writes)}
     )
-    test.options.update(
-        _changed_settings(storm=setting(request.config, "storm"), **{"max-writes": str(max_writes)})
-    )
-    request.node.stash[CLUSTER_TEST] = test
+    test = _begin_attempt(request.node, options)
     tries = attempts.attempts_of(request.node)
-    test.earlier_attempts = list(tries.earlier)
     starting.late_harm_of(straybit_systems).check(
         unless_recent=True
     )  # before the system is renewed
@@ -490,6 +496,15 @@ def cluster(
     ):
         yield running
     request.node.user_properties += _junit_properties(storms.other_trials())
+
+
+def _begin_attempt(item: pytest.Item, options: dict[str, str]) -> ClusterTest:
+    """Start the record of a test, with what its earlier attempts have found."""
+    test = ClusterTest(options, earlier_attempts=list(attempts.attempts_of(item).earlier))
+    if previous := item.stash.get(CLUSTER_TEST, None):
+        test.earlier_summaries = previous.list_bad_attempts()
+    item.stash[CLUSTER_TEST] = test
+    return test
 
 
 def _begin_trials(
