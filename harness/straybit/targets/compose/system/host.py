@@ -135,8 +135,8 @@ class ComposeHost(TargetHost):
         others = {service_of(name) for name in services.names if not services.known_store(name)}
         if hints.stores and not hints.traffic and (unchecked := sorted(others - covered)):
             lines.append(
-                f"{', '.join(unchecked)}: nothing shows whether they use a store again after "
-                "a fault. Name them in `callers`, or in the `proxies` of their store."
+                f"{', '.join(unchecked)}: nothing shows whether a store is used again after "
+                "a fault. Name such a service in `callers`, or in the `proxies` of its store."
             )
         return lines
 
