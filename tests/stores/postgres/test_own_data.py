@@ -61,6 +61,20 @@ def test_a_kill_empties_an_unlogged_table(project):
     assert "compared a sample of 5,150 rows and counted 20,150 rows" in output
 
 
+def test_a_login_with_few_rights_gets_a_verdict(project):
+    """The run names the table that it may not read."""
+    run = start(project)
+    run(f"""
+        CREATE USER guest PASSWORD '{PASSWORD}';
+        GRANT CREATE ON SCHEMA public TO guest; GRANT SELECT ON jobs TO guest
+    """)
+    project.edit('user: "$$POSTGRES_USER"', "user: guest")
+
+    output = expect_verdicts(project, {KILL: "passed"})
+    assert "compared 50 rows" in output
+    assert "could not check your table shop.public.orders (" in output
+
+
 def test_a_busy_application_raises_no_alarm(project):
     """It also empties a table, and creates and drops others."""
     run = start(project)

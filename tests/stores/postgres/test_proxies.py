@@ -42,6 +42,7 @@ auth_file = /tmp/users
 PGPOOL = """
 listen_addresses = '*'
 backend_hostname0 = 'db'
+backend_port0 = 5432
 backend_clustering_mode = 'raw'
 num_init_children = 8
 pid_file_name = '/tmp/pid'
