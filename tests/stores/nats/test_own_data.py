@@ -17,7 +17,8 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
 def ask(host, work):
     async def connected():
         login = {"user": "shop", "password": PASSWORD, "max_reconnect_attempts": 1}
-        async with await nats.connect(host, allow_reconnect=False, **login) as client:
+        async with nats.NATS() as client:  # `nats.connect` leaks its socket if it fails
+            await client.connect(host, allow_reconnect=False, **login)
             return await work(client.jetstream(timeout=2))
 
     return asyncio.run(connected())
