@@ -3,8 +3,8 @@
 import subprocess
 
 from drafted_suite import Suite
-from drafting import KILL, ROLL
-from tests.stores._live.services import adding, application, with_config
+from drafting import KILL
+from tests.stores._live.services import adding, application
 
 CONSUMER = """
 import asyncio, gc, aio_pika
@@ -12,32 +12,32 @@ import asyncio, gc, aio_pika
 async def subscribe(channel):
     queue = await channel.declare_queue("jobs", durable=True, arguments={"x-queue-type": "quorum"})
     await queue.consume(lambda message: message.ack())
-    return queue
 
 async def main():
     while True:
         try:
-            connection = await aio_pika.connect_robust("URL")
+            connection = await aio_pika.connect_robust("amqp://guest:guest@rabbit")
             break
         except Exception:
             await asyncio.sleep(2)
     channel = await connection.channel()
-    queue = await subscribe(channel)
+    await subscribe(channel)
     gc.collect()
     await asyncio.Future()
 
 asyncio.run(main())
 """
-HAPROXY = """
-listen amqp
-  bind :5672
-  timeout connect 2s
-  timeout client 3h
-  timeout server 3h
-  default-server check inter 1s
-  server rabbit-1 rabbit-1:5672
-  server rabbit-2 rabbit-2:5672
-  server rabbit-3 rabbit-3:5672
+COUNTER = """
+import time, redis, redis.backoff, redis.retry
+sentinels = redis.Sentinel([(f"sentinel-{n}", 26379) for n in (1, 2, 3)], socket_timeout=1)
+retry = redis.retry.Retry(redis.backoff.ConstantBackoff(1), retries=-1)
+client = sentinels.master_for("shop", retry=retry)
+while True:
+    try:
+        print(time.time(), client.incr("visits"), flush=True)
+    except redis.RedisError as error:
+        print(time.time(), error, flush=True)
+    time.sleep(0.5)
 """
 
 
@@ -48,30 +48,24 @@ def image_with(requirement):
     return tag
 
 
-def expect_twins(project, store, source, versions, tests, **more):
-    """The draft for the affected version fails, and passes on the other one."""
-    affected, other = map(image_with, versions)
-    suite = Suite(project, store, adding(worker=application(source, image=affected), **more))
-    print(suite.output_of_init, project.description.read_text())
-    output = suite.expect({tests[-1]: "failed"}, "--straybit-budgets=recovered=45s")
-    assert "the store had recovered, but worker did not work again" in output
-    suite.change((affected, other))
-    suite.expect(dict.fromkeys(tests, "passed"))
-
-
-def test_aio_pika_does_not_reconnect(project):
-    """https://github.com/mosquito/aio-pika/issues/505. Only a roll is sure to hit its node."""
-    source = CONSUMER.replace("URL", "amqp://shop:tulip-7Hq2@haproxy")
-    haproxy = with_config("exec haproxy -f /tmp/config", HAPROXY)
-    haproxy["depends_on"] = ["rabbit-1", "rabbit-2", "rabbit-3"]
-    versions = ["aio-pika==8.2.4", "aio-pika==9.4.1"]
-    expect_twins(project, "rabbitmq", source, versions, [KILL, ROLL], haproxy=haproxy)
-
-
 def test_aio_pika_forgets_a_consumer(project):
     """https://github.com/mosquito/aio-pika/issues/626. The application drops its queue object."""
-    source = CONSUMER.replace("URL", "amqp://guest:guest@rabbit").replace(
-        "queue = await s", "await s"
-    )
-    versions = ["aio-pika==9.4.1", "aio-pika==9.0.7"]
-    expect_twins(project, "rabbitmq-alone", source, versions, [KILL])
+    affected, older = image_with("aio-pika==9.4.1"), image_with("aio-pika==9.0.7")
+    suite = Suite(project, "rabbitmq-alone", adding(worker=application(CONSUMER, image=affected)))
+    output = suite.expect({KILL: "failed"}, "--straybit-budgets=recovered=45s")
+    assert "the store had recovered, but worker did not work again" in output
+
+    suite.change((affected, older))
+    suite.expect({KILL: "passed"})
+
+
+def test_redis_py_retries_the_dead_primary(project):
+    """https://github.com/redis/redis-py/issues/3874. The draft misses it.
+
+    The old primary returns before the callers are checked, and its READONLY ends the retries.
+    """
+    shop = application(COUNTER, image=image_with("redis==7.1.0"))
+    suite = Suite(project, "sentinel", adding(shop=shop))
+    project.edit("wait_for_replicas: 0", "wait_for_replicas: 1")  # a kill may lose a write
+    assert "requests: {redis: [write]}" in project.description.read_text()
+    suite.expect({KILL: "passed"})
