@@ -75,7 +75,7 @@ def test_the_failure_and_its_row_are_worded_as_in_the_readme():
     )
     data = record_data(history, zero=0)
     row = row_of(ReportedTest(test=TEST, accounts=(account,), data=(data,)), "failed")
-    table = draw_table([row._replace(longest_outage="1 s")], width=160)
+    table = draw_table([row._replace(longest_outage="1.5 s")], width=160)
     output = "\n".join([f"{account.sentence}.", record.why, *advice, *table])
 
     _, excerpt = sections(ROOT / "README.md")["Your own cluster"]
