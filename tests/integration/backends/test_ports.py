@@ -156,3 +156,10 @@ def test_udp_and_ports_of_another_machine_cannot_be_kept():
         udp.address(80)
     with pytest.raises(EngineError, match="no lasting address"):
         remote.address(80)
+
+
+def test_a_container_that_has_exited_is_not_told_to_publish_its_port():
+    """It has asked for the port, but exited before anyone saw the address."""
+    keeper = PortKeeper("web", lambda: details_with(None), print, PortRoute())
+    with pytest.raises(EngineError, match=r"^web is not running, so its port 80 has no address"):
+        keeper.address(80)

@@ -89,6 +89,8 @@ class PortKeeper:
         """Return the lasting address of a TCP port, with IPv4 if possible. Raises EngineError."""
         with self._lock:
             ports = [port for port in self._first.values() if str(port.binding) == f"{inner}/tcp"]
+        if not ports and not self._inspect().state.running:
+            raise EngineError(f"{self._name} is not running, so its port {inner} has no address.")
         if not ports:
             raise EngineError(
                 f"{self._name} does not publish its port {inner}. "
