@@ -93,7 +93,9 @@ def test_a_defended_cluster_passes_and_says_so_once(run, backend, request):
     result.stdout.fnmatch_lines(
         [f"straybit: defences all, backend {backend}, seed 0; 1 test uses a cluster"]
     )
-    assert "repeat" not in result.stdout.str()
+    # pytest's own list of plugins names pytest-repeat.
+    lines = [line for line in result.stdout.lines if not line.startswith("plugins: ")]
+    assert "repeat" not in "\n".join(lines)
 
 
 def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
