@@ -1,9 +1,11 @@
 """The known anomalies of Garage and MinIO. Their pages in docs/stores describe them."""
 
 import re
+import sys
+from pathlib import Path
 
 import pytest
-from drafting import PASSWORD
+from drafting import PASSWORD, with_images
 from store_clusters import cluster_in, copy_example, describe
 
 from straybit import Kill
@@ -11,6 +13,7 @@ from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.checkers.keys.promises import check_promises
 
 MAX_TRIALS = 8
+INTERRUPTED_OVERWRITE = Path(__file__).with_name("interrupted_overwrite.py")
 
 
 def find(cluster, patterns, *faults):
@@ -47,3 +50,34 @@ def test_minio_omits_keys_and_matches_deleted_objects(project):
     ]
     with cluster_in(project) as cluster:
         find(cluster, patterns)
+
+
+def expect_interrupted_overwrites_to_lose_objects(project, service, port):
+    """Run the script with the keys of the compose file, after a control that must lose nothing."""
+    address = project.run(f"docker compose port {service} {port}").strip()
+    keys = re.findall(r"&(?:key|secret) (\S+)", project.compose_file.read_text())
+    script = f"{sys.executable} {INTERRUPTED_OVERWRITE} http://{address} {' '.join(keys)}"
+    assert project.run(f"{script} --control") == "{'new': 500}\n"
+    output = project.run(script)
+    print(output)
+    assert "missing" in output
+
+
+def test_an_interrupted_overwrite_loses_an_object_of_garage(project, monkeypatch):
+    """It syncs its data and metadata."""
+    monkeypatch.setenv("FSYNC", "true")
+    copy_example(project, "garage")
+    project.run("docker compose up --detach --wait")
+    expect_interrupted_overwrites_to_lose_objects(project, "lb", 80)
+
+
+def test_an_interrupted_overwrite_loses_an_object_of_minio(project, monkeypatch):
+    """Each of its four servers has one drive."""
+    monkeypatch.setenv("MINIO_IMAGE", with_images("straybit-store:minio"))
+    copy_example(project, "minio")
+    project.run("docker compose up --detach")
+    project.run(
+        "docker compose exec -T minio1 curl --fail --retry 60 --retry-all-errors --retry-delay 1"
+        " http://127.0.0.1:9000/minio/health/cluster"
+    )
+    expect_interrupted_overwrites_to_lose_objects(project, "minio1", 9000)

@@ -1,14 +1,13 @@
 """Show without straybit, and without any fault, that an overwrite can destroy the old object.
 
-    FSYNC=true docker compose up --detach --wait
-    python interrupted_overwrite.py "http://$(docker compose port lb 80)"
+    python interrupted_overwrite.py URL ACCESS_KEY SECRET_KEY [--control]
 
 The client sends a whole PUT, and hangs up before the reply, as it would after a timeout.
-The object must then have the old value or the new one.
+The object must then have the old value or the new one. The script writes to a new bucket.
 """
 
+import argparse
 import http.client
-import sys
 import time
 import uuid
 from collections import Counter
@@ -20,12 +19,17 @@ from botocore.config import Config
 
 OBJECTS = 500
 SETTLE_S = 15
-KEY = "GK0000000000000000000c4a05"
-SECRET = ("c4a05" * 13)[:64]
 OLD, NEW = b"old " * 1000, b"new " * 1000
 
-s3 = boto3.Session(KEY, SECRET, region_name="us-east-1").client(
-    "s3", endpoint_url=sys.argv[1], config=Config(signature_version="s3v4")
+parser = argparse.ArgumentParser()
+parser.add_argument("url")
+parser.add_argument("access_key")
+parser.add_argument("secret_key")
+parser.add_argument("--control", action="store_true", help="wait for each reply")
+options = parser.parse_args()
+
+s3 = boto3.Session(options.access_key, options.secret_key, region_name="us-east-1").client(
+    "s3", endpoint_url=options.url, config=Config(signature_version="s3v4")
 )
 bucket = f"overwrites-{uuid.uuid4()}"
 s3.create_bucket(Bucket=bucket)
@@ -38,7 +42,10 @@ for number in range(OBJECTS):
     url = urlsplit(s3.generate_presigned_url("put_object", place))
     with closing(http.client.HTTPConnection(url.netloc)) as connection:
         connection.request("PUT", f"{url.path}?{url.query}", NEW)
-        time.sleep(1.5 * usual_s * number / OBJECTS)  # hang up a little later each time
+        if options.control:
+            connection.getresponse()
+        else:
+            time.sleep(1.5 * usual_s * number / OBJECTS)  # hang up a little later each time
 
 time.sleep(SETTLE_S)
 values: Counter[str] = Counter()
