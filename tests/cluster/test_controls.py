@@ -20,7 +20,7 @@ from straybit_nodes.topology import CLIENT, Topology
 TRIALS = int(os.environ.get("STRAYBIT_TRIALS", "50"))
 SIMULATED = int(os.environ.get("STRAYBIT_SIMULATED_TRIALS", "50"))
 ATTEMPTS = 3
-CLUSTERS = 4
+CLUSTERS = 2
 """So many play at once where other nodes are struck: most of such a trial is waiting."""
 
 GOSSIP = [
