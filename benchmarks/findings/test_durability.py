@@ -39,10 +39,10 @@ def test_elasticsearch_needs_a_sync_for_each_request(project):
     tell_async_from_request(project, "elasticsearch-alone")
 
 
-def test_etcd_loses_writes_without_fsync(project):
+def test_etcd_cannot_start_again_without_fsync(project):
     """The table of stores has the twin with the default."""
     suite = Suite(project, "etcd", ("etcd --data-dir", "etcd --unsafe-no-fsync --data-dir"))
-    suite.expect({POWER: f"failed .*{LOST}"})
+    suite.expect({POWER: "failed CRASH ., ., . exited; .*snap/db lost .* that was never synced"})
 
 
 def test_garage_loses_nothing_with_fsync(project, monkeypatch):
