@@ -33,6 +33,7 @@ s3 = boto3.Session(options.access_key, options.secret_key, region_name="us-east-
 )
 bucket = f"overwrites-{uuid.uuid4()}"
 s3.create_bucket(Bucket=bucket)
+time.sleep(SETTLE_S)  # some nodes of Garage learn of a new bucket late
 
 for number in range(OBJECTS):
     place = {"Bucket": bucket, "Key": str(number)}
