@@ -39,10 +39,13 @@ def test_elasticsearch_needs_a_sync_for_each_request(project):
     tell_async_from_request(project, "elasticsearch-alone")
 
 
-def test_etcd_cannot_start_again_without_fsync(project):
-    """The table of stores has the twin with the default."""
+def test_etcd_loses_writes_without_fsync(project):
+    """The table of stores has the twin with the default.
+
+    This fails if the damage is so bad that no member starts again.
+    """
     suite = Suite(project, "etcd", ("etcd --data-dir", "etcd --unsafe-no-fsync --data-dir"))
-    suite.expect({POWER: "failed CRASH ., ., . exited; .*snap/db lost .* that was never synced"})
+    suite.expect({POWER: f"failed .*{LOST}"})
 
 
 def test_garage_loses_nothing_with_fsync(project, monkeypatch):
