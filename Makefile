@@ -28,7 +28,7 @@ chaos-real: chaos-on-real-nodes ## run examples/real-cluster on SeaweedFS, nginx
 
 chaos-garage: chaos-on-garage ## run examples/garage, with bit rot on three Garage nodes; needs a Docker engine
 
-chaos-minio: chaos-on-minio ## run examples/minio, where a storm usually finds a lost object; needs a Docker engine
+chaos-minio: chaos-on-minio ## run examples/minio, where a storm usually finds harm; needs a Docker engine
 
 ### Work on straybit
 test: $(VENV)/.ready ## run the quick tests

@@ -14,6 +14,7 @@ from straybit.chaos.checkers.keys.promises import check_promises
 
 MAX_TRIALS = 8
 INTERRUPTED_OVERWRITE = Path(__file__).with_name("interrupted_overwrite.py")
+OLD_SHARD = Path(__file__).with_name("minio_old_shard.py")
 
 
 def find(cluster, patterns, *faults):
@@ -71,8 +72,8 @@ def test_an_interrupted_overwrite_loses_an_object_of_garage(project, monkeypatch
     expect_interrupted_overwrites_to_lose_objects(project, "lb", 80)
 
 
-def test_an_interrupted_overwrite_loses_an_object_of_minio(project, monkeypatch):
-    """Each of its four servers has one drive."""
+def start_minio(project, monkeypatch):
+    """Start four servers with one drive each."""
     monkeypatch.setenv("MINIO_IMAGE", with_images("straybit-store:minio"))
     copy_example(project, "minio")
     project.run("docker compose up --detach")
@@ -80,4 +81,19 @@ def test_an_interrupted_overwrite_loses_an_object_of_minio(project, monkeypatch)
         "docker compose exec -T minio1 curl --fail --retry 60 --retry-all-errors --retry-delay 1"
         " http://127.0.0.1:9000/minio/health/cluster"
     )
+
+
+def test_an_interrupted_overwrite_loses_an_object_of_minio(project, monkeypatch):
+    """No server fails."""
+    start_minio(project, monkeypatch)
     expect_interrupted_overwrites_to_lose_objects(project, "minio1", 9000)
+
+
+def test_minio_mixes_an_old_shard_into_a_new_object(project, monkeypatch):
+    """It does not after a plain PUT."""
+    start_minio(project, monkeypatch)
+    script = f"{sys.executable} {OLD_SHARD}"
+    assert set(project.run(f"{script} --control").splitlines()) == {"0 of 20 objects are wrong"}
+    output = project.run(script)
+    print(output)
+    assert re.search("old .* new|new .* old", output)
