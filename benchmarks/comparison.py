@@ -242,8 +242,8 @@ def read_runs(reports: Iterable[Path]) -> Runs:
 def read_releases(reports: Iterable[Path]) -> str:
     """Return the release of straybit that wrote a store's reports, such as `0.8`."""
     versions = (load_result(report).straybit for report in reports)
-    releases = {".".join(version.split(".")[:2]) for version in versions}
-    return " and ".join(sorted(releases))
+    releases = {tuple(map(int, version.split(".")[:2])) for version in versions}
+    return " and ".join(f"{major}.{minor}" for major, minor in sorted(releases))
 
 
 def read_row(store: Mapping[str, Any], folder: Path) -> list[str]:

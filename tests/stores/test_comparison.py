@@ -65,6 +65,13 @@ def test_each_row_names_its_release_of_straybit():
         assert re.fullmatch(r"\d+\.\d+", cells[column])
 
 
+def test_releases_are_listed_by_their_numbers(monkeypatch):
+    """0.10 follows 0.9."""
+    reports = [SimpleNamespace(straybit=version) for version in ("0.10.0", "0.9.0", "0.9.1")]
+    monkeypatch.setitem(comparison.read_releases.__globals__, "load_result", lambda report: report)
+    assert comparison.read_releases(reports) == "0.9 and 0.10"
+
+
 def test_one_store_rewrites_only_its_row(tmp_path, monkeypatch):
     """The reports of another store may be left from any earlier run."""
     for store in ["etcd", "redis"]:
