@@ -87,6 +87,28 @@ RECIPE_CLASSES = {
 }
 """Internal classes that the architecture page of 0.6 imports, with the members that it uses."""
 
+DRIVER_NAMES = {
+    "drivers.FollowerError": "",
+    "drivers.KeyDriver": (
+        "_as_refusal _open _open_socket _request add delete get only_leaders_write put put_if read "
+        "remove_data require_health require_leader require_login server_errors settings_type surveyor"
+    ),
+    "drivers.LoginError": "",
+    "drivers.RefusedError": "",
+    "drivers.ReplicaSurveyor": "settings version",
+    "drivers.StoreSettings": "default_port",
+    "drivers.UnmetError": "",
+    "drivers.before_sending": "",
+    "drivers.contract.Contract": "server_type",
+    "drivers.contract.KeyServer": (
+        "add_node add_users_data inventory kind leader misses_peer_s require_ready settings start "
+        "values"
+    ),
+    "drivers.contract.Node": "name port",
+    "drivers.contract.free_port": "",
+}
+"""What the guide to adding a store imports from straybit, with the members that it lists."""
+
 GROUPS = ("straybit.wires", "straybit.targets")
 """The groups in which other packages can register their own."""
 
@@ -276,6 +298,7 @@ def python_facts() -> Iterator[str]:
                 if not inspect.ismodule(getattr(found, name, found)):
                     yield from describe(f"{module}.{name}", getattr(found, name))
     yield from recipe_facts()
+    yield from driver_facts()
     for module in ("hints", "description.hints"):  # until 0.6, and since
         with suppress(ModuleNotFoundError):
             hints = importlib.import_module(f"straybit.targets.compose.{module}")
@@ -295,6 +318,34 @@ def recipe_facts() -> Iterator[str]:
         yield f"{path} exists"
         present = {*dir(found), *inspect.get_annotations(found)}
         yield from (f"{path}.{member} exists" for member in members.split() if member in present)
+
+
+def driver_facts() -> Iterator[str]:
+    """Yield facts about `DRIVER_NAMES`. The other members of those classes may change."""
+    for path, members in DRIVER_NAMES.items():
+        module, _, name = f"straybit.{path}".rpartition(".")
+        try:
+            found = getattr(importlib.import_module(module), name)
+        except (ModuleNotFoundError, AttributeError):
+            continue
+        if members:
+            yield from describe_base_class(path, found, members.split())
+        else:
+            yield from describe(path, found)
+
+
+def describe_base_class(name: str, what: type, members: list[str]) -> Iterator[str]:
+    """Yield facts about some members of a class, and the methods that a subclass must define."""
+    yield f"{name} can be called"
+    for method in getattr(what, "__abstractmethods__", ()):
+        yield f"{name} needs the method {method}"
+    declared = {field for base in what.__mro__ for field in inspect.get_annotations(base)}
+    for member in members:
+        value = getattr(what, member, None)
+        if inspect.isfunction(value):
+            yield from describe_call(f"{name}.{member}", value)
+        elif hasattr(what, member) or member in declared:
+            yield f"{name}.{member} exists"
 
 
 def describe_keys(name: str, annotation: object) -> Iterator[str]:

@@ -1,19 +1,35 @@
-"""The three files that `straybit init --file compose.yaml` of 0.7 and 0.8 wrote in `stored/`."""
+"""The three files that `straybit init --file compose.yaml` of 0.7 to 0.9 wrote in `stored/`.
+
+In `0.9/redis-backup/`, the `#` before the drafted backup and its tests is removed.
+Its compose file has a BOM, CRLF, and services called `no` and `1.10`.
+"""
 
 import os
 import re
 import shutil
 import sys
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
+from drafting import with_images
 from programs import STORED
+from user_project import Project
 
+from straybit.chaos.history.file import read_histories
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.session import read_hints
 
-TEST_COUNTS = {"0.7/redis": 7, "0.8/redis": 9, "0.8/nats": 7}
+TEST_COUNTS = {
+    "0.7/redis": 7,
+    "0.8/redis": 9,
+    "0.8/nats": 7,
+    "0.9/redis-backup": 7,
+    "0.9/redis-caller": 5,
+    "0.9/redis-proxy": 5,
+    "0.9/shop": 7,
+}
 COMPOSES = ["fake_compose", pytest.param("docker_engine", marks=pytest.mark.docker)]
 CLIENT = 'REDISCLI_AUTH="$REDIS_PASSWORD" redis-cli -e -p 6379'
 COMMANDS = {
@@ -73,7 +89,7 @@ def test_the_suite_is_collected(draft, project, warm_pytest):
     assert len(names) == TEST_COUNTS[draft]
     result = warm_pytest.run(project, "chaos-tests", "--collect-only", "--strict-config")
     assert result.ret == 0
-    result.stdout.fnmatch_lines([f"*<Function {name}>" for name in names])
+    result.stdout.fnmatch_lines([f"*<Function {name}[[>]*" for name in names])
     result.stdout.fnmatch_lines(["straybit*straybit.yaml*"])
 
 
@@ -83,7 +99,7 @@ def hints(project, request):
     request.getfixturevalue(request.param)
     idle_engine = Mock(**{"containers.return_value": []})
     application = Application(idle_engine, ["chaos-tests/straybit.yaml"])
-    assert application.files == [project.resolve() / "compose.yaml"]
+    assert application.files == list(project.resolve().glob("*compose.y*ml"))
     return read_hints(application, Hints(), pytest.fail)
 
 
@@ -110,3 +126,60 @@ def test_a_description_with_a_broker_is_read(hints):
     broker = hints.stores["nats"]
     assert (broker.kind, broker.nodes) == ("nats", ("nats-1", "nats-2", "nats-3"))
     assert (broker.storage, broker.replicas, hints.only_checks) == ("file", 3, True)
+
+
+@pytest.mark.parametrize("draft", ["0.9/redis-caller"])
+def test_a_description_with_a_caller_is_read(hints):
+    """It keeps its requests and its page."""
+    caller = hints.callers["web"]
+    assert (caller.requests, caller.target) == ({"db": ("read",)}, (8000, "/health"))
+    assert hints.stores["db"].check_own_data
+
+
+@pytest.mark.parametrize("draft", ["0.9/shop"])
+def test_a_backup_in_the_compose_file_is_read(hints):
+    """It is merged with the description, and its commands still belong to the job."""
+    backup = hints.backups["db"]
+    assert backup.folders == ["/backups"]
+    assert backup.restore == {"job": "psql -v ON_ERROR_STOP=1 -f /backups/shop.sql"}
+    assert hints.callers["worker"].requests == {"db": ("read", "write")}
+
+
+@pytest.fixture
+def run_drafted_test(docker_engine, project, monkeypatch):
+    """Run one test of the suite in containers, and return the only history that it stores."""
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", f"straybit-released-{os.getpid()}")
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+    (compose_file,) = project.glob("*compose.y*ml")
+    with_images(compose_file.read_text())
+    user = Project(project)
+
+    def _run(name):
+        assert "1 passed" in user.run(f"pytest chaos-tests/test_chaos.py::{name}")
+        (stored,) = project.rglob("histories.ndjson")
+        (history,) = read_histories(stored)
+        return history
+
+    yield _run
+    user.run("docker compose down --volumes --timeout=0")
+
+
+@pytest.mark.docker
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("draft", ["0.9/redis-proxy"])
+def test_a_suite_with_a_proxy_runs(run_drafted_test):
+    """The drafted kill passes, and some of its writes go through the proxy."""
+    history = run_drafted_test("test_a_killed_node_comes_back")
+    assert any("lb" in operation.node for operation in history.log if operation.is_ok)
+
+
+@pytest.mark.docker
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("draft", ["0.9/redis-backup"])
+def test_a_suite_with_a_backup_and_a_caller_runs(project, run_drafted_test):
+    """The drafted commands restore the data, and the caller is checked."""
+    backups = project / "Sicherung für Büro"
+    backups.mkdir()
+    backups.chmod(0o777)  # Redis runs as another user
+    history = run_drafted_test("test_the_backup_restores")
+    assert history.callers == ("1.10",)
