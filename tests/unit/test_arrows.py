@@ -230,10 +230,11 @@ COMPOSE_STACK = (
     ("disks",),
     ("evidence", "callers"),
     ("system",),
+    ("copying",),
     ("launch",),
     ("session",),
     ("maintenance", "scaffold"),
-    ("sandbox",),
+    ("backups",),
     ("target", "cluster"),
 )
 """The folders and modules of `targets/compose`, lowest first. Each imports only lower layers."""

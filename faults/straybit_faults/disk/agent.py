@@ -15,7 +15,7 @@ import msgspec
 from straybit_faults.disk import protocol
 from straybit_faults.disk.damage import choose_site, flip
 from straybit_faults.disk.files import NodeFile, find_matches, refuse_links, regular_files
-from straybit_faults.disk.folders import copy_mount, inspect_mount
+from straybit_faults.disk.folders import inspect_mount
 from straybit_faults.disk.protocol import DiskRequest, NodeMounts
 from straybit_faults.disk.rotten_file import RottenFile
 from straybit_faults.disk.serving import serve
@@ -28,7 +28,6 @@ class DiskAgent:
     def __init__(self, volumes: Path, store: Path) -> None:
         self._volumes = volumes
         self._snapshot = FolderSnapshot(volumes, store)
-        self._store = store
         self._numbers = itertools.count()
         self._watched: dict[int, RottenFile] = {}
 
@@ -46,8 +45,8 @@ class DiskAgent:
                 return rotten.inspect(self._files(rotten.mounts, including=rotten))
             case protocol.StopWatching():
                 self._stop_watching()
-            case protocol.CopyMount() | protocol.InspectMount():
-                return self._work_on_mount(request)
+            case protocol.InspectMount(name, since):
+                return inspect_mount(self._volumes / name, since)
             case _:
                 self._work_on_snapshot(request)
         return None
@@ -65,12 +64,6 @@ class DiskAgent:
             case protocol.FindPaths(_, pattern):
                 matches = (re.match(pattern, file.path) for file in files)
                 return sorted({match[0] for match in matches if match})
-
-    def _work_on_mount(self, request: protocol.CopyMount | protocol.InspectMount) -> object:
-        path = self._volumes / request.name
-        if isinstance(request, protocol.CopyMount):
-            return copy_mount(path, self._store, max_bytes=request.max_bytes)
-        return inspect_mount(path, request.since)
 
     def _work_on_snapshot(self, request: DiskRequest) -> None:
         match request:

@@ -1,4 +1,4 @@
-"""Look at a user's folder, which may have any size, and copy it. Nothing here follows a link."""
+"""Look at a folder, which may have any size, or empty it. Nothing here follows a link."""
 
 from __future__ import annotations
 
@@ -9,8 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from straybit_faults.disk.protocol import COPIED_FILE, DiskError, MountKind, MountUse
-from straybit_faults.disk.snapshot import SPARE_BYTES, bytes_to_copy, copy_missing, megabytes
+from straybit_faults.disk.protocol import MountKind, MountUse
 
 MAX_INSPECTED_ENTRIES = 20_000
 _KERNEL_FILE_SYSTEMS = ("proc", "sysfs", "cgroup", "cgroup2", "devtmpfs")
@@ -40,28 +39,18 @@ def _file_system_of(point: Path) -> str:
     return next((fields[2] for fields in mounts if fields[1] == str(point)), "")
 
 
-def copy_mount(source: Path, target: Path, *, max_bytes: int) -> MountKind:
-    """Copy with owners, modes and times. Raises DiskError before it copies anything."""
-    if (kind := check_mount(source, target, max_bytes=max_bytes)) != "special":
-        copy_missing(source, target if kind == "folder" else target / COPIED_FILE, {})
-    return kind
+def empty_folder(folder: Path) -> None:
+    """Remove everything in a folder, if it exists."""
+    for entry in list(folder.iterdir()) if folder.is_dir() else ():
+        remove_entry(entry)
 
 
-def check_mount(source: Path, target: Path, *, max_bytes: int) -> MountKind:
-    """Raise DiskError if a folder or a file cannot be copied."""
-    if (kind := kind_of(source)) == "special":
-        return kind
-    room = shutil.disk_usage(target).free - SPARE_BYTES
-    used = 0
-    for status in _statuses(source):
-        used += bytes_to_copy(status)
-        if stat.S_ISCHR(status.st_mode) or stat.S_ISBLK(status.st_mode):
-            raise DiskError("it holds a device")
-        if used > max_bytes:
-            raise DiskError(f"it holds more than {megabytes(max_bytes)}")
-        if used > room:
-            raise DiskError("the engine's disk has no room for it")
-    return kind
+def remove_entry(path: Path) -> None:
+    """Remove a file or a whole folder, if it exists."""
+    if path.is_dir() and not path.is_symlink():
+        shutil.rmtree(path)
+    else:
+        path.unlink(missing_ok=True)
 
 
 def _statuses(path: Path) -> Iterator[os.stat_result]:

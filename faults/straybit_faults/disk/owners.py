@@ -14,7 +14,8 @@ import sys
 from pathlib import Path
 
 from straybit_faults.disk.access import Credentials, act_as, is_writable
-from straybit_faults.disk.protocol import COPIED_FILE, SNAPSHOT, VOLUMES
+from straybit_faults.disk.copy_protocol import COPIED_FILE
+from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES
 
 
 def main() -> None:

@@ -9,8 +9,6 @@ import msgspec
 VOLUMES = "/volumes"
 """The agent's folder with one mount for each volume."""
 SNAPSHOT = "/snapshot"
-COPIED_FILE = "file"
-"""The name that `CopyMount` gives to a single file. A folder's entries keep theirs."""
 
 MountKind = Literal["folder", "file", "special"]
 """A special one stores nothing: a socket, a device, or a file system such as /proc."""
@@ -155,13 +153,6 @@ class StopWatching(_Request, frozen=True):
     """Forget all damaged files."""
 
 
-class CopyMount(_Request, frozen=True):
-    """Copy one entry of `VOLUMES` to `SNAPSHOT`, unless it is too large. Return its `MountKind`."""
-
-    name: str
-    max_bytes: int
-
-
 class InspectMount(_Request, frozen=True):
     """Return the `MountUse` of one entry of `VOLUMES`, since a Unix time."""
 
@@ -171,7 +162,6 @@ class InspectMount(_Request, frozen=True):
 
 DiskRequest = (
     CheckSpace
-    | CopyMount
     | InspectMount
     | CopyVolumes
     | CommitSnapshot

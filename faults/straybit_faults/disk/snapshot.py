@@ -121,6 +121,11 @@ def copy_missing(source: Path, target: Path, hard_links: dict[int, Path]) -> Non
             copy_missing(child, target / child.name, hard_links)
     elif not os.path.lexists(target):
         _create(source, target, hard_links)
+    copy_metadata(source, target, status)
+
+
+def copy_metadata(source: Path, target: Path, status: os.stat_result) -> None:
+    """Copy the owner, the mode, the times and the attributes. `status` is that of `source`."""
     os.chown(target, status.st_uid, status.st_gid, follow_symlinks=False)
     for attribute in os.listxattr(target, follow_symlinks=False):
         if attribute.startswith(("user.", "system.posix_acl")):  # the others belong to the host
@@ -166,9 +171,14 @@ def _is_same_file(path: Path, saved: Path) -> bool:
     for file in (path, saved):
         if file.is_symlink() or not file.is_file() or file.stat().st_nlink > 1:
             return False
-    if path.stat().st_size != saved.stat().st_size:
+    return has_same_bytes(path, saved)
+
+
+def has_same_bytes(path: Path, other: Path) -> bool:
+    """Return whether two plain files have the same contents."""
+    if path.stat().st_size != other.stat().st_size:
         return False
-    with path.open("rb") as first, saved.open("rb") as second:
+    with path.open("rb") as first, other.open("rb") as second:
         fds = first.fileno(), second.fileno()
         return _has_data_of(*fds) and _has_data_of(*reversed(fds))  # their holes may differ
 

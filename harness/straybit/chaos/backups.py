@@ -27,7 +27,7 @@ class Drill(Protocol):
     nodes: tuple[str, ...]
 
     def prepare(self) -> None:
-        """Move all services into a sandbox, unless they are there. Raises FlipIdError, too."""
+        """Find the folders of the data and the backups. Raises FlipIdError, too."""
 
     def prepare_store(self) -> str:
         """Let the store behave like a large one. Return why it does not, or an empty string."""

@@ -25,6 +25,8 @@ class Retry(Enum):
     """
     AGAIN = auto()
     """The machine spoiled the trial, whatever the system did."""
+    SEALED = auto()
+    """The fault needs a sealed copy of the application, which the test does not have."""
 
 
 class _TrialError(Exception):

@@ -63,20 +63,32 @@ def test_a_storm_does_no_harm(cluster):
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
     help="Write the suite for the services of this compose file, instead of the model of S3.",
 )
-def command(folder: Path, file: Path | None) -> None:
+@click.option(
+    "--in-place",
+    is_flag=True,
+    help="With --file: work on your own containers instead of a copy, now and in the tests.",
+)
+@click.option(
+    "--may-pause",
+    is_flag=True,
+    help="With --file: if your containers never rest, pause them for the last pass of the copy.",
+)
+def command(folder: Path, file: Path | None, *, in_place: bool, may_pause: bool) -> None:
     """Write the chaos suite to FOLDER (default: chaos-tests).
 
     The suite has tests of MD5, CRC and recovery budgets, and a short storm.
-    With --file, straybit attaches to the containers to see who talks to whom, and describes them
-    in FOLDER/straybit.yaml. For a store that it knows, it finds the settings of a driver, and tries
-    them, which stores a few keys for a moment.
+    With --file, straybit starts a sealed copy of the application, sees who talks to whom, and
+    describes that in FOLDER/straybit.yaml. For a store that it knows, it finds the settings of a
+    driver, and tries them. Your own containers are only read.
     If FOLDER has that description and no tests, it only drafts the tests.
     If another of the suite's files exists already, nothing is written, and the exit code is 2.
     """
-    if file is None:
-        _copy_suite(folder)
+    if file is not None:
+        _draft_suite(folder, file, in_place=in_place, may_pause=may_pause)
+    elif in_place or may_pause:
+        raise click.UsageError("--in-place and --may-pause need --file.")
     else:
-        _draft_suite(folder, file)
+        _copy_suite(folder)
 
 
 def _copy_suite(folder: Path) -> None:
@@ -90,7 +102,7 @@ def _copy_suite(folder: Path) -> None:
     click.echo(f"  {pytest} --straybit-backend=docker")
 
 
-def _draft_suite(folder: Path, file: Path) -> None:
+def _draft_suite(folder: Path, file: Path, *, in_place: bool, may_pause: bool) -> None:
     description_file = folder / DESCRIPTION
     is_described = os.path.lexists(description_file)
     _refuse_existing(folder, [TESTS] if is_described else [SETTINGS, TESTS])  # before attaching
@@ -99,7 +111,7 @@ def _draft_suite(folder: Path, file: Path) -> None:
         if is_described:
             _require_description(description_file, compose_file)
         application = Application(engine, [str(description_file if is_described else compose_file)])
-        seen = watch_application(application, say)
+        seen = watch_application(application, say, in_place=in_place, may_pause=may_pause)
         taken = Hints.__struct_fields__ if is_described else application.model.get(KEY) or ()
         description = DescriptionDraft(seen, taken)
         draft = SuiteDraft(seen, description)
@@ -127,6 +139,9 @@ def _draft_suite(folder: Path, file: Path) -> None:
         click.echo(f"More tests may fit after that. To get them, delete {TESTS}, and repeat init.")
     for line in description.untested_callers():
         click.echo(line)
+    for line in seen.gaps:
+        if line not in seen.risks:
+            click.echo(gate.quote(line))
     if risks := list_risks(seen):
         click.echo("These risks show without any test, worst first:")
         for risk in risks:

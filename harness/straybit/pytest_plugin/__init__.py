@@ -51,6 +51,7 @@ FLAGS = (
             "or if a blank in the description leaves a service untested."
         ),
     ),
+    ("keep-copy", "Keep the copy of the application on which a test has failed, for a look."),
 )
 """Name and help of each option without a value."""
 
@@ -475,7 +476,13 @@ def cluster(
         if str(straybit_slow_motion) not in ("auto", "1"):
             changed["slow-motion"] = str(straybit_slow_motion)
         starting.check_model_settings(request.config, changed, is_named=is_named)
-        system = starting.get_system(straybit_systems, straybit_target, name, straybit_seed)
+        system = starting.get_system(
+            straybit_systems,
+            straybit_target,
+            name,
+            straybit_seed,
+            needs_seal=starting.needs_seal(request.node),
+        )
         running = cluster_of(
             system,
             Overrides(workload=starting.adapt_traffic(straybit_workload), steady=straybit_steady),
@@ -490,6 +497,7 @@ def cluster(
     tries.trials = _begin_trials(test, system, request, straybit_budgets, pool=straybit_systems)
     tries.watch = starting.watch_for_starvation(system, running)
     with (
+        starting.keeping_copy(system, test, is_wanted=is_on(request.config, "keep-copy")),
         starting.restoring(running, test),
         watch_test(request.node, test, running) as storms,
         starting.workload(running, straybit_clients, max_writes),

@@ -36,6 +36,8 @@ class Attempts:
     """Why each earlier attempt had no verdict."""
     why_again: str = ""
     """Why the current attempt has no verdict, if another one may follow."""
+    needs_seal: bool = False
+    """Whether an earlier attempt has shown that it needs a sealed copy."""
     speed: ModelSpeed | None = None
     watch: StarvationWatch | None = None
     trials: Trials | None = None
@@ -46,8 +48,9 @@ class Attempts:
 
         if invalid.retry is Retry.NEVER:
             return
+        self.needs_seal |= invalid.retry is Retry.SEALED
         is_slower = self.speed is not None and self.speed.slow_down()
-        if is_slower or invalid.retry is Retry.AGAIN:
+        if is_slower or invalid.retry in (Retry.AGAIN, Retry.SEALED):
             self.why_again = invalid.reason
 
 

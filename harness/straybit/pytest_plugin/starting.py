@@ -10,6 +10,7 @@ import site
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from importlib.machinery import PathFinder
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -27,8 +28,9 @@ from straybit.chaos.workload.traffic import Traffic
 from straybit.compat.classes import attach
 from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
-from straybit.pytest_plugin.attempts import Attempts
+from straybit.pytest_plugin.attempts import Attempts, attempts_of
 from straybit.pytest_plugin.reports import ClusterTest
+from straybit.pytest_plugin.sealing import has_disaster
 from straybit.target import Backend, System, Target
 from straybit.targets.announce import announce
 from straybit.targets.reference import Topology
@@ -100,15 +102,21 @@ def needs_pytest_path(config: pytest.Config, name: str) -> bool:
 
 
 def get_system(
-    systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int
+    systems: Clusters,
+    target: Target | Compose | str | Path,
+    name: str,
+    seed: int,
+    *,
+    needs_seal: bool = False,
 ) -> System:
     """Return the running system of a target.
 
     If it cannot start, fail the test with a one-line message.
     If its description is to blame, later tests fail in the same way without another attempt.
     """
+    from straybit.targets.compose.copying.starters import CopyStarters  # noqa: PLC0415 - as above
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow, and the reference cluster does not need it
-    from straybit.targets.start import start_reusable  # noqa: PLC0415 - as above
+    from straybit.targets.start import ReusableSystem, start_reusable  # noqa: PLC0415 - as above
 
     resolved = Compose(target) if isinstance(target, str | Path) else target
     # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
@@ -116,14 +124,25 @@ def get_system(
     mistakes = _MISTAKES.setdefault(systems, {})
     if name in mistakes:
         pytest.fail(mistakes[name], pytrace=False)
+    start = partial(
+        start_reusable,
+        resolved,
+        name=name,
+        seed=seed,
+        skips_blanks=True,
+        copies=systems.shared(CopyStarters),
+        needs_seal=needs_seal,
+    )
+    fits = partial(ReusableSystem.fits, needs_seal=needs_seal)
     try:
-        return systems.get(
-            (key, seed), lambda: start_reusable(resolved, name=name, seed=seed, skips_blanks=True)
-        ).system
+        reusable: ReusableSystem = systems.get((key, seed), start, fits=fits)
     except (BackendError, TargetError) as error:
         reason = f"straybit_target: {error}"
-        if name and isinstance(error, TargetError):  # a fixture's target may differ in each test
+        # A fixture's target may differ in each test, and other tests need no seal.
+        if name and isinstance(error, TargetError) and not needs_seal:
             mistakes[name] = reason
+    else:
+        return reusable.system
     pytest.fail(reason, pytrace=False)
 
 
@@ -177,6 +196,27 @@ def describe_host(test: ClusterTest, host: Backend) -> None:
         test.find_gaps = host.describe_gaps
     if isinstance(host, ProcessHost):
         test.folder = host.home
+
+
+def needs_seal(item: pytest.Item) -> bool:
+    """Return whether a test must run on a copy that reaches no host."""
+    return attempts_of(item).needs_seal or has_disaster(item)
+
+
+@contextmanager
+def keeping_copy(system: System, test: ClusterTest, *, is_wanted: bool) -> Iterator[None]:
+    """If a test fails in the block, let its copy outlast the run, and say how to look at it."""
+    yield
+    if not (is_wanted and test.has_failed):
+        return
+    from straybit.targets.compose.system.system import ComposeSystem  # noqa: PLC0415 - as in `get_system`
+
+    if isinstance(system, ComposeSystem) and (copy := system.backend.services.copy):
+        copy.is_kept = True
+        announce(
+            f"Keeping the copy. Look at it with `docker compose -p {copy.project} ps`, "
+            "and remove it with `straybit sweep`."
+        )
 
 
 def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:

@@ -17,6 +17,13 @@ class Reusable(Protocol):
         """Return whether the system is equivalent to a newly started one."""
 
 
+class Closable(Protocol):
+    """Something that the systems of a pool share."""
+
+    def close(self) -> None:
+        """Release it."""
+
+
 class Renewable(ABC):
     """A system that the pool tries to reset before it starts a replacement."""
 
@@ -26,6 +33,7 @@ class Renewable(ABC):
 
 
 R = TypeVar("R", bound=Reusable)
+C = TypeVar("C", bound=Closable)
 
 
 class Pool:
@@ -38,15 +46,31 @@ class Pool:
         self._size = size
         self._running: dict[Hashable, tuple[Any, ExitStack]] = {}
         self._possibly_damaged: set[Hashable] = set()
+        self._shared: dict[type, Any] = {}
 
-    def get(self, key: Hashable, start: Callable[[], AbstractContextManager[R]]) -> R:
-        """Return the running system for `key` if it is clean.
+    def shared(self, kind: type[C]) -> C:
+        """Return the one instance of a class, which is closed after the last system."""
+        if kind not in self._shared:
+            self._shared[kind] = kind()
+        instance: C = self._shared[kind]
+        return instance
+
+    def get(
+        self,
+        key: Hashable,
+        start: Callable[[], AbstractContextManager[R]],
+        *,
+        fits: Callable[[R], bool] = lambda _: True,
+    ) -> R:
+        """Return the running system for `key` if it `fits`, and is clean.
 
         Otherwise, stop it and start a new one.
         If there is no room for a new system, stop the oldest one first.
         """
         is_trusted = key not in self._possibly_damaged
         self._possibly_damaged.discard(key)
+        if key in self._running and not fits(self._running[key][0]):
+            self._stop(key)
         if key in self._running:
             running: R = self._running[key][0]
             with waiting_for("a clean cluster after the last test"):
@@ -75,6 +99,8 @@ class Pool:
         If one cannot be stopped, stop the others before raising its error.
         """
         with ExitStack() as stack:
+            while self._shared:
+                stack.callback(self._shared.popitem()[1].close)
             for key in reversed(self._running):
                 stack.callback(self._stop, key)
 

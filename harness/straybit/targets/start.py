@@ -26,6 +26,7 @@ from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.announce import announce
+from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
 from straybit.targets.pool import Renewable
@@ -94,6 +95,8 @@ def start_target(
     folder: Path | None = None,
     fork_server: ForkServer | None = None,
     skips_blanks: bool = False,
+    copies: CopyStarters | None = None,
+    needs_seal: bool = False,
 ) -> Iterator[System]:
     """Start `target` and yield the system once it is steady; stop every service afterwards.
 
@@ -101,10 +104,13 @@ def start_target(
     Pass `fork_server` to share a fork server between systems; the caller must close it.
     By default, the system starts its own.
     With `skips_blanks`, a blank in a description is an error only for the faults of its service.
+    For `copies` and `needs_seal`, see `start_compose`.
     Raises TargetError and BackendError.
     """
     if isinstance(target, Compose):
-        with start_compose(target, seed, skips_blanks=skips_blanks) as containers:
+        with start_compose(
+            target, seed, skips_blanks=skips_blanks, copies=copies, needs_seal=needs_seal
+        ) as containers:
             containers.found_as = name or containers.found_as
             containers.trials = Trials(containers)
             yield containers
@@ -168,6 +174,17 @@ class ReusableSystem(Renewable):
         self.system = system
         self._baseline = TargetView(system).golden()
 
+    def fits(self, *, needs_seal: bool) -> bool:
+        """Return whether a test can use it. See `start_compose` for the argument."""
+        system = self.system
+        if not isinstance(system, ComposeSystem):
+            return True
+        if system.disks.is_spent:
+            return False
+        if needs_seal and system.backend.services.hints.backups:
+            return system.is_sealed
+        return not system.is_only_for_disaster
+
     def prove_clean(self) -> bool:
         """Return whether the system works, and no earlier trial can have left hidden damage.
 
@@ -176,6 +193,8 @@ class ReusableSystem(Renewable):
         An undetected change to a message also counts:
         it may cause damage later, which would be blamed on the next flip.
         """
+        if isinstance(self.system, ComposeSystem) and self.system.disks.is_spent:
+            return False
         trials = self.system.trials
         if isinstance(trials, Trials):
             if any(_may_have_left_damage(trial.record) for trial in trials.made):
@@ -235,6 +254,8 @@ def start_reusable(
     seed: int = 0,
     forks: LazyForkServer | None = None,
     skips_blanks: bool = False,
+    copies: CopyStarters | None = None,
+    needs_seal: bool = False,
 ) -> Iterator[ReusableSystem]:
     """Start `target` as `start_target` does, for a `Pool`. Raises TargetError and BackendError.
 
@@ -244,7 +265,13 @@ def start_reusable(
     fork_server = None if forks is None or isinstance(target, Compose) else forks.get()
     began = time.monotonic()
     with start_target(
-        target, name=name, seed=seed, fork_server=fork_server, skips_blanks=skips_blanks
+        target,
+        name=name,
+        seed=seed,
+        fork_server=fork_server,
+        skips_blanks=skips_blanks,
+        copies=copies,
+        needs_seal=needs_seal,
     ) as system:
         if isinstance(system, ComposeSystem) and system.disks.are_temporary:
             system.replacement_s = time.monotonic() - began

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -63,6 +64,12 @@ class Removal(msgspec.Struct, frozen=True, tag=True):
     run: str
 
 
+class FolderRemoval(msgspec.Struct, frozen=True, tag=True):
+    """Remove a temporary folder of this machine."""
+
+    path: str
+
+
 class Creation(msgspec.Struct, frozen=True, tag=True):
     """Create a container. `body` is the request of the Engine API."""
 
@@ -77,7 +84,7 @@ class Teardown(msgspec.Struct, frozen=True, tag=True):
     volumes: NewVolumes
 
 
-Action = DockerCall | ComposeCall | Creation | Removal | Revival | Teardown
+Action = DockerCall | ComposeCall | Creation | FolderRemoval | Removal | Revival | Teardown
 
 
 class _Request(msgspec.Struct, frozen=True):
@@ -86,6 +93,8 @@ class _Request(msgspec.Struct, frozen=True):
     do: Action | None
     undo: tuple[Action, ...]
     key: str = ""
+    forgets: bool = False
+    """Whether all earlier actions are dropped."""
 
 
 _REQUEST_DECODER = msgspec.json.Decoder(_Request)
@@ -114,6 +123,10 @@ class Guardian:
     def set_undo(self, key: str, undo: Sequence[Action]) -> None:
         """Add actions for `close`. Later ones with the same `key` take their place in the order."""
         self._send(_Request(None, tuple(undo), key))
+
+    def abandon(self) -> None:
+        """Undo nothing of what has been done so far."""
+        self._send(_Request(None, (), forgets=True))
 
     def _send(self, request: _Request) -> None:
         assert self._process.stdin is not None
@@ -153,6 +166,8 @@ def _perform(action: Action) -> Sequence[str]:
                 return revive(engine, action)
         if isinstance(action, Creation):
             _create(action)
+        elif isinstance(action, FolderRemoval):
+            shutil.rmtree(action.path, ignore_errors=True)
         elif isinstance(action, Teardown):
             _tear_down(action)
         elif isinstance(action, ComposeCall):
@@ -217,6 +232,8 @@ def main() -> None:
 
     for line in sys.stdin:
         request = _REQUEST_DECODER.decode(line)
+        if request.forgets:
+            undo.clear()
         undo[request.key or len(undo)] = request.undo
         answer([] if request.do is None else _perform(request.do))
 

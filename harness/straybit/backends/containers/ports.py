@@ -15,7 +15,6 @@ import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
 from ipaddress import ip_address
 
 from straybit.backends.containers.bindings import PortBinding, outer_ports
@@ -82,7 +81,6 @@ class PortKeeper:
         self._announced: set[str] = set()
         self._lock = threading.RLock()
         self._is_closed = False
-        self._is_redirected = False
         self.update()
 
     def address(self, inner: int) -> tuple[str, int]:
@@ -116,7 +114,7 @@ class PortKeeper:
     def update(self) -> None:
         """Make the first addresses behave like the current ones. Raises EngineError."""
         with self._lock:
-            if self._is_closed or self._is_redirected:
+            if self._is_closed:
                 return
             details = self._inspect()
             published = outer_ports(details)
@@ -128,20 +126,6 @@ class PortKeeper:
                     self._first[binding] = _FirstPort(binding, number, is_local)
             for binding, port in self._first.items():
                 self._follow(port, _current_port(binding, current), details.name)
-
-    def redirect(self, locate: Callable[[int], tuple[str, int]] | None) -> None:
-        """Lead the first addresses to a container that publishes nothing; with None, stop that.
-
-        `locate` returns the address of one of its inner ports. The container must be down.
-        """
-        with self._lock:
-            self._is_redirected = locate is not None
-            for port in self._first.values():
-                port.release()
-                if locate is not None and port.can_be_kept:
-                    with suppress(OSError):  # another program has taken it
-                        port.forwarder = PortForwarder(port.binding.host, port.number)
-                        port.forwarder.forward_to(partial(locate, port.binding.inner))
 
     def close(self) -> None:
         """Stop forwarding."""

@@ -31,7 +31,7 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     """A backup before the trial's block, and the loss of all data and the restore at its end.
 
     `store` is a name in `backups` of x-straybit, which has the commands.
-    All services run on copies of their volumes and folders, and reach no outside host.
+    The test runs on a copy of the application, which reaches no outside host.
     With `interrupt="kill"` or `"full disk"`, that happens in the middle of the backup.
     The command must then fail, or its backup be good.
     With `keep_old=False`, the copy of the backup's folder is emptied first.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
@@ -34,10 +35,27 @@ REST_S = 0.5
 """How long the data is watched for a client that nothing else reveals."""
 
 
+@dataclass(frozen=True)
+class VolatileData:
+    """The datasets that a crash empties, as another instance of a store has them."""
+
+    readings: Sequence[tuple[Dataset, Reading]] = ()
+    why_unread: str = ""
+
+
+def read_volatile(survey: StoreSurvey, connect: Connect) -> VolatileData:
+    """Read a few items of each such dataset in a survey."""
+    datasets = [dataset for dataset in survey.datasets if dataset.volatility]
+    with closing(_Readers(list(survey.nodes), connect)) as readers:
+        readings = [(one, readers.read(one, Sample(FEW_ITEMS))) for one in datasets]
+    return VolatileData(readings, survey.why_no_datasets)
+
+
 class OwnDataWatch:
     """Reads the datasets of a survey at once. See `DataWatch`.
 
     `find_writer` returns who else can write to the store, or an empty string.
+    A copy has lost the `inherited` data already. That counts once each holder `has_crashed`.
     """
 
     def __init__(
@@ -49,7 +67,11 @@ class OwnDataWatch:
         item_noun: str,
         find_writer: Callable[[], str],
         away: Collection[str] = (),
+        inherited: Sequence[tuple[Dataset, Reading]] = (),
+        has_crashed: Callable[[str], bool] = lambda _: False,
     ) -> None:
+        self._inherited = inherited
+        self._has_crashed = has_crashed
         self._survey = survey
         self._run = run
         self._connect = connect
@@ -135,6 +157,7 @@ class OwnDataWatch:
                     continue
                 reading = readers.read(dataset, sample) if comparison.before.holders else Reading()
                 self._changes[dataset.name] = comparison.add(reading, restarted=restarted)
+            self._compare_inherited(readers, list(filter(self._has_crashed, restarted)))
         return OwnDataCheck(
             store=self._survey.name,
             item=self._item_noun,
@@ -144,6 +167,18 @@ class OwnDataWatch:
             has_restarted=bool(restarted),
             away=tuple(node.name for node in nodes if node.name in away),
         )
+
+    def _compare_inherited(self, readers: _Readers, crashed: Collection[str]) -> None:
+        """A clean stop may save such data, and a peer may have kept it. The copy shows neither."""
+        for dataset, before in self._inherited:
+            if not (before.holders and before.holders.issubset(crashed)):
+                continue
+            after = readers.read(dataset, Sample(FEW_ITEMS))
+            change = Comparison(dataset, before).add(after, restarted=crashed)
+            if change.was_reset and not change.kept:
+                self._changes[dataset.name] = change
+            elif dataset.name not in {comparison.dataset.name for comparison, _ in self._watched}:
+                self._changes.pop(dataset.name, None)
 
 
 class _Readers:

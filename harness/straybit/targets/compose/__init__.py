@@ -3,10 +3,11 @@
 This package is a stack. Each part imports only from the rows below its own:
 
     target, cluster         the entry points: start a system, and build the fixture `cluster`
-    sandbox                 run the scripts of a backup on copies, without a way out
+    backups                 run the commands of a backup and a restore, in a copy
     maintenance, scaffold   upgrades and changes of members; `straybit init --file`
     session                 put the proxies in for one run, and leave the application as it was
-    launch                  start the application, on copies of its folders
+    launch                  start the application or a copy
+    copying                 read the original, and make a copy of it
     system                  the backend and the system that trials see
     evidence, callers       read logs, states, stores and messages; watch the application
     disks                   save, copy and restore volumes

@@ -23,12 +23,12 @@ from straybit.chaos.trial.trials import Trials
 from straybit.chaos.workload.s3_clients import CHECKSUMS
 from straybit.quoting import gate
 from straybit.targets.announce import announce
+from straybit.targets.compose.backups.drill import ContainerBackups
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.maintenance.containers import ContainerMaintenance
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes, without_port
-from straybit.targets.compose.sandbox.drill import ContainerBackups
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.node_disks import ContainerDisks
 from straybit.targets.compose.system.replacements import ReplacementCheck
@@ -61,7 +61,7 @@ def compose_site(system: ComposeSystem) -> Site:
         stores=lambda: system.data.stores,
         admit=system.data.admit,
         retire_topics=system.data.retire_topics,
-        keep_data=partial(_keep_data, host),
+        keep_data=partial(_keep_data, system),
         check_replacements=ReplacementCheck(system),
         instance_of=host.instance_of,
         probe_node=lambda node: system.health.failure_of(container_of(node)),
@@ -85,8 +85,10 @@ def _require_described(host: ComposeHost, names: Iterable[str]) -> None:
                 raise UndescribedError(f"{service} is untested: {blank}")
 
 
-def _keep_data(host: ComposeHost) -> None:
-    for store in host.driven:
+def _keep_data(system: ComposeSystem) -> None:
+    """A failed test may have destroyed anything, so the next one gets another copy."""
+    system.disks.is_spent |= system.backend.services.copy is not None
+    for store in system.backend.driven:
         store.is_kept = True
 
 

@@ -1,100 +1,185 @@
-"""Start an application for a run: with its data in new volumes, and without update checks."""
+"""Get an application running for one run of straybit: in place, or as a copy."""
 
 from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
-from straybit.backends.containers.details import ContainerDetails
+from straybit.backends import clean_up_on_error
+from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian
+from straybit.chaos.errors import TargetError
 from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.engine_volumes import Copies
-from straybit.targets.compose.containers.programs import guess_store
+from straybit.targets.compose.containers.engine_volumes import list_volumes
+from straybit.targets.compose.containers.group import STARTED, ContainerGroup
+from straybit.targets.compose.containers.programs import (
+    await_first_start,
+    describe_restarted_stores,
+    guess_store,
+)
+from straybit.targets.compose.copying.attempts import CopyStarter
+from straybit.targets.compose.copying.in_place import needs_copy
+from straybit.targets.compose.copying.original import Original
+from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.disks.copy_plan import CopyPlan, Points
-from straybit.targets.compose.disks.folder_copies import FolderCopies
+from straybit.targets.compose.description.mounts import explain_missing_mounts
+from straybit.targets.compose.disks.private_disks import refuse_left_disks
+from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 from straybit.targets.compose.disks.volumes import unmounted
+from straybit.targets.compose.errors import StartError
+
+Say = Callable[[str], None]
 
 
-def launch(
-    application: Application,
-    guardian: Guardian,
-    *,
-    image: str,
-    hints: Hints,
-    is_draft: bool,
-    say: Callable[[str], None],
-) -> ownership.CreatedVolumes:
-    """Start it until `guardian` is closed. Raises BackendError.
+@dataclass(frozen=True)
+class Launched:
+    """An application that runs until its `guardian` is closed."""
 
-    For a draft, it is not known yet where the data is. Each folder of a known store is copied then.
+    application: ContainerGroup
+    guardian: Guardian
+    created: ownership.CreatedVolumes = field(default_factory=ownership.CreatedVolumes)
+    was_running: bool = False
+
+
+@dataclass(frozen=True, kw_only=True)
+class Launcher:
+    """`image` is the proxy's. With `is_draft`, the hints do not name the stores yet.
+
+    Both ways raise BackendError and TargetError, and undo everything after their block.
     """
-    copies = FolderCopies(application, guardian, image=image, say=say)
 
-    def adjust(earlier_volumes: Collection[str]) -> Copies:
-        containers = dict(_created_containers(application))
-        guesses = {name: store for name, one in containers.items() if (store := guess_store(one))}
-        plan = CopyPlan(
-            model=application.model,
-            hints=hints,
-            images={name: container.image for name, container in containers.items()},
-            guesses=guesses,
-            earlier_volumes=earlier_volumes,
+    hints: Hints
+    image: str
+    is_draft: bool
+    say: Say
+    show_progress: Say
+
+    @contextmanager
+    def on_copy(self, application: Application, starters: CopyStarters) -> Iterator[Launched]:
+        """Start a sealed copy."""
+        self.show_progress(f"Copying {application.project}. Its own containers are only read.")
+        starter = starters.get(application, self.hints, self.say)
+        with _closing(Guardian()) as guardian, ExitStack() as stack:
+            with _blaming_mounts(application, self.image):
+                launched = self._start_copy(starter, guardian, stack)
+            yield launched
+
+    @contextmanager
+    def in_place(self, application: ContainerGroup) -> Iterator[Launched]:
+        """Use the application's own containers, and start them if none is running."""
+        if self.hints.copy:
+            raise TargetError(
+                "The description has `copy: true`, but this command works on your own containers. "
+                "To allow that, name a compose file without that key."
+            )
+        _refuse_host_network(application)
+        with ExitStack() as stack:
+            starters = stack.enter_context(closing(CopyStarters()))
+            lock = ownership.lock(application, self.show_progress)
+            guardian = stack.enter_context(_closing(lock))
+            refuse_left_snapshot(application.engine, application.project)
+            refuse_left_disks(application.engine, application.project)
+            with _blaming_mounts(application, self.image):
+                if isinstance(application, Application) and self._needs_copy(application):
+                    self.say("Using a copy of your folders, so that they stay as they are.")
+                    starter = starters.get(application, self.hints, self.say, is_sealed=False)
+                    launched = self._start_copy(starter, guardian, stack)
+                else:
+                    launched = self._start_own(application, guardian)
+            yield launched
+
+    def _needs_copy(self, application: Application) -> bool:
+        if application.summaries():
+            if self.hints.copy_mounts:
+                self.say(
+                    "`copy_mounts` has no effect on containers that exist. "
+                    "They use your own folders."
+                )
+            return False
+        return needs_copy(
+            application.model,
+            self.hints,
+            stores=Original(application).stores,
+            earlier_volumes=list_volumes(application.engine),
+            is_draft=self.is_draft,
         )
-        _make_copies(copies, plan, is_draft=is_draft, say=say)
-        record = copies.record()
 
+    def _start_copy(self, starter: CopyStarter, guardian: Guardian, stack: ExitStack) -> Launched:
+        project = stack.enter_context(closing(starter.start(self.hints, guardian)))
+        if not project.application.originals:  # or else the set-up is long done
+            self._await_set_up(project.application, is_new=True)
+        return Launched(project.application, guardian, project.created_volumes())
+
+    def _start_own(self, application: ContainerGroup, guardian: Guardian) -> Launched:
+        was_running = bool(application.summaries(*STARTED))
+        created = ownership.CreatedVolumes()
+        if not was_running and isinstance(application, Application):
+            self.show_progress(f"Starting {application.project}.")
+            created = ownership.start(application, guardian, partial(self._adjust, application))
+        self._await_set_up(application, is_new=not was_running)
+        return Launched(application, guardian, created, was_running)
+
+    def _await_set_up(self, application: ContainerGroup, *, is_new: bool) -> None:
+        if self.is_draft or self.hints.stores:
+            await_first_start(application, self.say)
+        application.await_health()
+        for warning in describe_restarted_stores(application) if is_new else ():
+            self.say(warning)
+
+    def _adjust(self, application: Application) -> None:
+        """Give new containers the volumes of `add_volumes`, and turn off their update checks."""
         services: dict[str, dict[str, Any]] = defaultdict(dict)
-        for service, mounts in copies.mounts().items():
-            services[service]["volumes"] = mounts
-        for service, container in containers.items():
-            copies.grant_access(service, container)
-            for point in unmounted(hints.add_volumes.get(service, ()), container):
-                say(f"Giving {service} a temporary volume at {point}, for the tests of disks.")
+        for summary in application.summaries():
+            service = application.service_in(summary)
+            if service in services or (container := application.inspect(summary.id)) is None:
+                continue
+            for point in unmounted(self.hints.add_volumes.get(service, ()), container):
+                self.say(f"Giving {service} a temporary volume at {point}, for the tests of disks.")
                 mount = {"type": "volume", "target": point.replace("$", "$$")}
                 services[service].setdefault("volumes", []).append(mount)
-        for service, store in guesses.items():
-            if unset := store.offline.keys() - containers[service].config.environment.keys():
+            store = guess_store(container)
+            if store and (unset := store.offline.keys() - container.config.environment.keys()):
                 services[service]["environment"] = {name: store.offline[name] for name in unset}
         if services:
-            volumes = {name: {"external": True} for name in sorted(record.volumes)}
-            application.adjustments = json.dumps({"services": services, "volumes": volumes})
-        return record
-
-    return ownership.start(application, guardian, adjust)
+            application.adjustments = json.dumps({"services": services})
 
 
-def _created_containers(application: Application) -> Iterator[tuple[str, ContainerDetails]]:
-    for summary in application.summaries():
-        if details := application.inspect(summary.id):
-            yield application.service_in(summary), details
+@contextmanager
+def _closing(guardian: Guardian) -> Iterator[Guardian]:
+    """An error of the cleanup must not hide that of the block."""
+    with clean_up_on_error(guardian.close):
+        yield guardian
+    guardian.close()
 
 
-def _make_copies(
-    copies: FolderCopies, plan: CopyPlan, *, is_draft: bool, say: Callable[[str], None]
-) -> None:
-    listed = _permitted(plan.hints.copy_mounts, plan, say)
-    required = plan.with_companions(listed)
-    sources = plan.sources(plan.writable_points(required))
-    copies.require(required, sources, with_data=plan.sources(listed))
-
-    if is_draft and not plan.hints.copy_mounts:
-        further = plan.with_companions(_permitted(plan.for_draft(), plan, say))
-    else:
-        further = plan.with_companions(plan.on_temporary_volumes())
-    copies.attempt(further, plan.sources(plan.writable_points(further)))
+@contextmanager
+def _blaming_mounts(application: ContainerGroup, image: str) -> Iterator[None]:
+    """If the engine lacks a mounted file, begin the error of a start with that."""
+    try:
+        yield
+    except EngineError as error:
+        if cause := explain_missing_mounts(application.model, image):
+            raise StartError(f"{cause} ({error})", error.reason) from None
+        raise
 
 
-def _permitted(wanted: Points, plan: CopyPlan, say: Callable[[str], None]) -> Points:
-    permitted = {}
-    for service, points in wanted.items():
-        if reason := plan.why_not(service):
-            say(
-                f"{service} runs on your own folders: {reason}, and their data may belong together."
+def _refuse_host_network(application: ContainerGroup) -> None:
+    """Raise EngineError for a service on the host's network. Its rules would be the machine's."""
+    modes = {
+        application.service_in(summary): summary.host_config.network_mode
+        for summary in application.summaries(*STARTED)
+    }
+    if not modes:
+        services = application.model["services"]
+        modes = {name: service.get("network_mode") for name, service in services.items()}
+    for name, mode in modes.items():
+        if mode == "host":
+            raise EngineError(
+                f"{name} has `network_mode: host`, which bypasses the proxies. Give it a network."
             )
-        else:
-            permitted[service] = points
-    return permitted

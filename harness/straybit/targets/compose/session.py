@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -21,26 +21,27 @@ from straybit.targets.compose.attach.reconnection import SERVICES_UNDO, Reconnec
 from straybit.targets.compose.attach.tls import TlsEnding, TlsMode
 from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.application_copy import sealed_copy
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.containers.image import proxy_image
-from straybit.targets.compose.containers.programs import (
-    await_first_start,
-    describe_restarted_stores,
-)
 from straybit.targets.compose.containers.proxies import ApplicationProxies
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying.addresses import leading_to
+from straybit.targets.compose.copying.attempts import IN_PLACE
+from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.hints import KEY, Hints, hints_in, ignored_hints
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.description.unusable import misspelling_of
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
-from straybit.targets.compose.disks.private_disks import refuse_left_disks
-from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
-from straybit.targets.compose.errors import CannotAttachError, FailingTestError, StartError
+from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
-from straybit.targets.compose.launch import launch
+from straybit.targets.compose.launch import Launcher
 
 Say = Callable[[str], None]
 T = TypeVar("T")
+
+EVERY_HOST = ("0.0.0.0/0", "::/0")
+"""A sealed copy only reaches its own gate, and the relays of `may_reach`."""
 
 
 @dataclass(frozen=True)
@@ -124,73 +125,49 @@ def behind_proxies(
     tls: TlsMode = TlsMode.NAMED,
     names_replicas: bool = False,
     is_draft: bool = False,
+    copies: CopyStarters | None = None,
 ) -> Iterator[ProxiedApplication]:
     """Route all links through proxies; restore everything afterwards.
 
     A compose application is started if none of its services is running.
+    With `copies`, a sealed copy is started instead, and the application is only read.
     `say` gets what the user must know, such as restarts. For `names_replicas`, see `Attachment`.
     With `is_draft`, the hints do not name the stores yet.
     Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
     """
-    _refuse_host_network(application)
     image = proxy_image(application.engine, show_progress)
-    guardian = ownership.lock(application, show_progress)
-    with clean_up_on_error(guardian.close):
-        refuse_left_snapshot(application.engine, application.project)
-        refuse_left_disks(application.engine, application.project)
-        created = ownership.CreatedVolumes()
-        was_running = bool(application.summaries(*STARTED))
-        if hints.copy_mounts and application.summaries():
-            say("`copy_mounts` has no effect on containers that exist. They use your own folders.")
-        with _blaming_mounts(application, image):
-            if not was_running and isinstance(application, Application):
-                show_progress(f"Starting {application.project}.")
-                created = launch(
-                    application,
-                    guardian,
-                    image=image,
-                    hints=hints,
-                    is_draft=is_draft,
-                    say=say,
-                )
-            if is_draft or hints.stores:
-                await_first_start(application, say)
-            application.await_health()
-            for warning in () if was_running else describe_restarted_stores(application):
-                say(warning)
-        _check_namespaces(application, say)
+    launcher = Launcher(
+        hints=hints, image=image, is_draft=is_draft, say=say, show_progress=show_progress
+    )
+    if copies is None:
+        launching = launcher.in_place(application)
+    else:
+        assert isinstance(application, Application), "only a compose file can be copied"
+        launching = launcher.on_copy(application, copies)
+    with launching as launched:
+        running = launched.application
+        _check_namespaces(running, say)
 
         show_progress("Attaching proxies to the running containers.")
-        with _route_to(application, image, say) as route:
+        is_sealed = copies is not None
+        with nullcontext(PortRoute()) if is_sealed else _route_to(application, image, say) as route:
             setup = _Setup(
-                application,
+                running,
                 hints,
                 image,
-                guardian,
+                launched.guardian,
                 route,
-                was_running,
+                launched.was_running,
                 say,
                 tls,
                 names_replicas,
-                created,
+                launched.created,
             )
             with setup.attach_or_fall_back(run_test) as session:
                 yield session
                 with suppress(EngineError):  # then the services get their time
-                    if isinstance(application, Application) and not session.disks.may_keep_data():
-                        ownership.skip_shutdown(application, guardian, created)
-    guardian.close()
-
-
-@contextmanager
-def _blaming_mounts(application: ContainerGroup, image: str) -> Iterator[None]:
-    """If the engine lacks a mounted file, begin the error of a start with that."""
-    try:
-        yield
-    except EngineError as error:
-        if cause := explain_missing_mounts(application.model, image):
-            raise StartError(f"{cause} ({error})", error.reason) from None
-        raise
+                    if isinstance(running, Application) and not session.disks.may_keep_data():
+                        ownership.skip_shutdown(running, launched.guardian, launched.created)
 
 
 @contextmanager
@@ -240,13 +217,17 @@ class _Setup:
         self.guardian.set_undo(SERVICES_UNDO, [])
         self.guardian.set_undo("proxies", [removal])
 
+        is_sealed = sealed_copy(self.application) is not None
+        may_damage = EVERY_HOST if is_sealed else self.hints.may_damage
         attachment = Attachment(
-            self.application, self.image, self.hints.may_damage, names_replicas=self.names_replicas
+            self.application, self.image, may_damage, names_replicas=self.names_replicas
         )
         try:
             with clean_up_on_error(attachment.close):
                 attachment.start()
         except CannotAttachError as error:
+            if is_sealed:
+                raise EngineError(f"Cannot attach to the copy: {error}. {IN_PLACE}") from None
             if not isinstance(self.application, Application):
                 raise EngineError(f"Cannot attach: {error}. See `straybit doctor`.") from None
             self.guardian.do(removal)
@@ -260,6 +241,7 @@ class _Setup:
             closing(
                 ComposeServices(self.application, self.hints, attachment, self.say, self.route)
             ) as services,
+            leading_to(services.copy, services) if services.copy else nullcontext(),
         ):
             # Without the route, every later run would fail, and a fault would get the blame.
             self.route.on_failure = attachment.sidecars.hub.fail
@@ -329,22 +311,6 @@ def _naming_exits(services: ComposeServices, say: Say) -> Iterator[None]:
                     for line in explanation.splitlines():
                         say(line)
         raise
-
-
-def _refuse_host_network(application: ContainerGroup) -> None:
-    """Raise EngineError for a service on the host's network. Its rules would be the machine's."""
-    modes = {
-        application.service_in(summary): summary.host_config.network_mode
-        for summary in application.summaries(*STARTED)
-    }
-    if not modes:
-        services = application.model["services"]
-        modes = {name: service.get("network_mode") for name, service in services.items()}
-    for name, mode in modes.items():
-        if mode == "host":
-            raise EngineError(
-                f"{name} has `network_mode: host`, which bypasses the proxies. Give it a network."
-            )
 
 
 def _check_namespaces(application: ContainerGroup, say: Say) -> None:

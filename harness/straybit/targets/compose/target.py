@@ -24,6 +24,8 @@ from straybit.targets.announce import LOG, announce
 from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying import reach
+from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
@@ -66,18 +68,18 @@ def start_compose(
     *,
     more_groups: Mapping[str, tuple[str, ...]] = {},
     skips_blanks: bool = False,
+    copies: CopyStarters | None = None,
+    needs_seal: bool = False,
 ) -> Iterator[ComposeSystem]:
-    """Put the application behind proxies, and restore it afterwards.
+    """Put the application or a copy of it behind proxies, and restore it afterwards.
 
+    Systems with the same `copies` get their files from the same moment.
+    With `needs_seal`, a description that has `backups` gets a copy that reaches no host.
     With `skips_blanks`, a blank is an error only for the faults of its service.
     Raises TargetError and BackendError.
     """
-    file = Path(target.file)
-    if file.is_dir():
-        raise TargetError(f"{file} is a folder. Name the compose file or the description in it.")
-    if not file.is_file():
-        raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
-    with closing(find_engine()) as engine:
+    file = _require_file(target)
+    with closing(find_engine()) as engine, closing(CopyStarters()) as own_copies:
         application = Application(engine, [str(file)])
         if len(application.files) > 1:  # the header has named the first
             announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
@@ -85,6 +87,13 @@ def start_compose(
         hints = msgspec.structs.replace(hints, groups={**hints.groups, **more_groups})
         untested = check_text(application.model, hints, skips_blanks=skips_blanks)
         hints = without_services(hints, untested)
+        is_only_for_disaster = needs_seal and reach.lacks_seal(hints)
+        if is_only_for_disaster:
+            hints = reach.sealed(application, hints)
+        if hints.copy:
+            reach.check_reach(application, hints, has_function=target.traffic is not None)
+        # Tests in place change the original, so a seed would not last.
+        starters = copies if copies and hints.copy else own_copies
         with behind_proxies(
             application,
             hints,
@@ -92,6 +101,7 @@ def start_compose(
             say=announce,
             show_progress=LOG.info,
             names_replicas=True,
+            copies=starters if hints.copy or is_only_for_disaster else None,
         ) as session:
             session.services.covers_replicas = True
             host = ComposeHost(session.services, session.proxies.server, seed)
@@ -117,12 +127,25 @@ def start_compose(
                     system.checks = ()  # the function can report any name
                 session.proxies.check_outside()
                 system.disks = session.disks
+                system.is_only_for_disaster = is_only_for_disaster
                 if not session.disks.may_keep_data():
                     removal.pop_all()  # deleting each object is slow
                 try:
                     yield system
                 finally:
-                    system.restore_volumes()
+                    if session.services.copy is None:
+                        system.restore_volumes()
+                    else:
+                        session.disks.discard()
+
+
+def _require_file(target: Compose) -> Path:
+    file = Path(target.file)
+    if file.is_dir():
+        raise TargetError(f"{file} is a folder. Name the compose file or the description in it.")
+    if not file.is_file():
+        raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
+    return file
 
 
 @contextmanager

@@ -7,6 +7,7 @@ import os
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
+from copy import copy
 from pathlib import Path
 
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
@@ -72,6 +73,12 @@ class Application(ContainerGroup):
         self.label = f"{PROJECT}={self.project}"
         if not self.adopt_running_files():
             self._add_description(self.folder)
+
+    def on_engine(self, engine: Engine) -> Application:
+        """Return the same application with another client of its engine."""
+        other = copy(self)
+        other.engine = engine
+        return other
 
     def members(self) -> list[ContainerSummary]:
         """See ContainerGroup."""

@@ -64,6 +64,8 @@ class ComposeContainers(Containers):
         """Each name's current container as it was first seen. Only its settings stay true."""
         self.incarnations: Counter[str] = Counter()
         """How often each container has exited or started."""
+        self.last_statuses: dict[str, int] = {}
+        """The engine's exit code for the latest exit of each container."""
         self.failed_early: dict[str, int] = {}
         """The status of each container that has exited with an error before the first fault."""
         self.leaving: set[str] = set()
@@ -211,6 +213,8 @@ class ComposeContainers(Containers):
             self.limits.note_crash(name, t)
         elif kind == "oom":
             self.limits.note_oom_kill(name, t)
+        if kind == "die":
+            self.last_statuses[name] = int(attributes.get("exitCode", 0))
         if kind in ("start", "die"):
             self.incarnations[name] += 1
         super()._handle_event(kind, name, attributes, t)
@@ -259,10 +263,6 @@ class ComposeContainers(Containers):
             suggestion = suggest_alternatives(service, self.names, "there are")
             raise EngineError(f"no service {service!r} is running; {suggestion}")
         return self._keepers[service].address(port)
-
-    def redirect_ports(self, name: str, locate: Callable[[int], tuple[str, int]] | None) -> None:
-        """See `PortKeeper.redirect`."""
-        self._keepers[name].redirect(locate)
 
     def _follow_ports(self, name: str) -> None:
         """Keep the ports of a container that may have exited or restarted by itself."""
@@ -344,6 +344,7 @@ class ComposeContainers(Containers):
                 f"{name} has exited, and the engine has deleted it. Start it again without --rm."
             )
         try:
+            self.application.require_separation(self.id_of(name))
             super().start(name)
         except EngineError as error:
             if self.status(name) == "gone":

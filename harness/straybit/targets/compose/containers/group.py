@@ -73,6 +73,9 @@ class ContainerGroup(ABC):
                 return None
             raise
 
+    def require_separation(self, id: str) -> None:  # noqa: B027 - only a copy has anything to check
+        """Raise EngineError if a container of a copy has something of the original."""
+
     def has_tmpfs(self, details: ContainerDetails) -> bool:
         """Return whether a container has files in memory, which are lost when it stops."""
         if details.host_config.tmpfs:
@@ -103,9 +106,13 @@ class ContainerGroup(ABC):
         """Return the links that the settings of the services suggest, each with the reason."""
         return find_links(self.model, self.exposed_ports())
 
-    def await_health(self) -> None:
-        """Wait until no service is starting. Raises EngineError unless all are healthy then."""
+    def await_health_checks(self) -> None:
+        """Wait until no service is starting."""
         LIVE.wait_until(lambda: not self._with_status("starting"), READY_S, every_s=0.1)
+
+    def await_health(self) -> None:
+        """Like `await_health_checks`. Raises EngineError unless all services are healthy then."""
+        self.await_health_checks()
         if unhealthy := self._with_status("starting", "unhealthy", "Paused"):
             raise StartError("\n".join(self.explain_failures(unhealthy[0].id)))
 

@@ -45,7 +45,7 @@ class CreatedVolumes:
     """Whether the application had neither containers nor volumes."""
     copies: Copies = field(default_factory=Copies)
     removal: NewVolumes | None = None
-    """What the guardian looks for at the end."""
+    """What the guardian looks for at the end, unless it is a copy."""
 
 
 def lock(application: ContainerGroup, say: Callable[[str], None]) -> Guardian:
@@ -77,12 +77,12 @@ def _try_lock(file: IO[str]) -> bool:
 
 
 def start(
-    application: Application, guardian: Guardian, adjust: Callable[[Collection[str]], Copies]
+    application: Application, guardian: Guardian, adjust: Callable[[], None]
 ) -> CreatedVolumes:
     """Start the application. Cleanup will remove only the containers and volumes that are new.
 
     If it had no containers, `adjust` can look at new ones before they start, and set its
-    `adjustments`. That gets the volumes that existed, and returns the copies that it has made.
+    `adjustments`.
     """
     engine = application.engine
     earlier = frozenset(list_volumes(engine))
@@ -101,13 +101,12 @@ def start(
         return volumes.names
 
     plan_cleanup()
-    copies = Copies()
     if not old_services:  # compose would replace them, and their own layers may hold data
         guardian.do(application.compose("create"))
         plan_cleanup()
-        copies = adjust(earlier)
+        adjust()
     _bring_up(application, guardian)
-    names = plan_cleanup() | copies.volumes
+    names = plan_cleanup()
     application.adopt_running_files()
 
     summaries = application.summaries()
@@ -118,7 +117,6 @@ def start(
         temporary=names.difference(*(summary.volumes for summary in staying)),
         temporary_services=new_services,
         are_temporary=not (old_services or had_volumes),
-        copies=copies,
         removal=volumes,
     )
 
@@ -147,6 +145,6 @@ def _cleanup_of(
 
 def skip_shutdown(application: Application, guardian: Guardian, created: CreatedVolumes) -> None:
     """Let the cleanup kill an application whose data is all removed anyway."""
-    assert created.removal is not None, "straybit has started it"
-    down = application.compose("down", "--timeout", "0")
-    guardian.set_undo(_STOP_UNDO, [Teardown(down, created.removal)])
+    if created.removal is not None:
+        down = application.compose("down", "--timeout", "0")
+        guardian.set_undo(_STOP_UNDO, [Teardown(down, created.removal)])

@@ -5,7 +5,8 @@ A container's address is looked up when it is needed, since containers that star
 swap theirs. If the engine's networks are not on this machine, a tunnel leads to the engine's host,
 which no fault hits.
 A server that only trusts its own loopback needs a tunnel into its container's network. That one
-dies with the container, and is started again after it. The same leads into a sandbox.
+dies with the container, and is started again after it.
+In a sealed copy, the engine's host has no address, so a tunnel leads to the copy's gate.
 """
 
 from __future__ import annotations
@@ -34,9 +35,14 @@ _GATE = "the gate"
 
 
 class NodeRoutes:
-    """Routes to the containers of an application. `image` returns one with Python. Thread-safe."""
+    """Routes to the containers of an application. `image` returns one with Python. Thread-safe.
 
-    def __init__(self, containers: ComposeContainers, image: Callable[[], str]) -> None:
+    `gate` is the id of a container in their networks, if the engine's host has no address there.
+    """
+
+    def __init__(
+        self, containers: ComposeContainers, image: Callable[[], str], *, gate: str = ""
+    ) -> None:
         self._containers = containers
         self._image = image
         self._details: dict[str, tuple[int, float, ContainerDetails]] = {}
@@ -44,8 +50,7 @@ class NodeRoutes:
         self._lasting: dict[tuple[str, int, bool], Address] = {}
         self._locks: dict[str, threading.Lock] = defaultdict(threading.Lock)
         self._cleanup = ExitStack()
-        self.gate = ""
-        """The id of a container in their networks, if the engine's host has no address there."""
+        self._gate = gate
 
     def current(self, name: str, port: int, *, from_inside: bool = False) -> Address:
         """Return an address that holds until the container exits. Raises ConnectionError."""
@@ -54,7 +59,7 @@ class NodeRoutes:
             if from_inside:
                 return HOST, self.tunnel_into(name).open_to(HOST, port)
             address = self._address_of(name, details)
-            if gate := self.gate:
+            if gate := self._gate:
                 return HOST, self._tunnel(_GATE, gate, gate).open_to(address, port)
             if self._is_direct:
                 return address, port

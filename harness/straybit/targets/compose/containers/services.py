@@ -22,6 +22,7 @@ from straybit.stores.facts import KnownStore
 from straybit.stores.references import LoginSource
 from straybit.stores.roles import store_in
 from straybit.target import Exit
+from straybit.targets.compose.containers.application_copy import sealed_copy
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.image import proxy_image
@@ -59,12 +60,16 @@ class ComposeServices(ComposeContainers):
         *,
         is_attached: bool = True,
     ) -> None:
+        self.copy = sealed_copy(application)
+        """The application, if that is a sealed copy. Nothing in it needs a permission."""
         super().__init__(
             application,
             route,
             clock=proxies.server.clock,
             say=say,
-            may_restart=hints.may_restart,
+            may_restart=self.copy.model_with_profiles()["services"]
+            if self.copy
+            else hints.may_restart,
             is_attached=is_attached,
         )
         self.hints = hints
@@ -79,13 +84,23 @@ class ComposeServices(ComposeContainers):
         """The containers that have not worked since the last fault of their store."""
         self.shells = ContainerShells(application.engine, self, self.limits)
         self.restarts = Restarts(self, proxies, say)
-        self.routes = NodeRoutes(self, lambda: proxy_image(application.engine, lambda _: None))
+        self.routes = NodeRoutes(
+            self,
+            lambda: proxy_image(application.engine, lambda _: None),
+            gate=self.copy.gate if self.copy else "",
+        )
 
     def close(self) -> None:
         """End the shells and the routes, and stop watching the containers."""
         self.routes.close()
         self.shells.close()
         super().close()
+
+    def published(self, service: str, port: int) -> tuple[str, int]:
+        """See ComposeContainers. A sealed copy publishes nothing, so this process forwards it."""
+        if self.copy is None or service not in self.names:
+            return super().published(service, port)
+        return self.routes.lasting(service, port)
 
     def list_processes(self) -> None:
         """Update `processes`. A node that is still starting may not show its server."""

@@ -16,7 +16,7 @@ from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
 from straybit.stores.settings import StoreSettings
-from straybit.targets.compose.description import backups, callers, forms, stores
+from straybit.targets.compose.description import backups, callers, forms, reach, stores
 from straybit.targets.compose.description.backups import BackupHint
 from straybit.targets.compose.description.callers import CallerHint
 from straybit.targets.compose.description.errors import DescriptionError, shown, unknown_key
@@ -93,6 +93,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `callers` has the services of the application that must work again after a fault.
     `backups` has the commands that back up and restore each store, group or service.
     With `only_checks`, other complaints in a log are no detections, even without any `checks`.
+    With `copy`, the tests run on a sealed copy of the application.
+    With `may_pause`, the original may be paused for that, if it never rests.
+    `may_reach` has the hosts outside that the copy may call.
     """
 
     reset: dict[str, str] = {}
@@ -122,6 +125,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     add_volumes: dict[str, tuple[str, ...]] = {}
     callers: dict[str, CallerHint] = {}
     backups: dict[str, BackupHint] = {}
+    copy: bool = False
+    may_pause: bool = False
+    may_reach: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -152,6 +158,13 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def driven(self) -> dict[str, StoreSettings]:
         """The store of each service that has a driver."""
         return {service: store for store in self.stores.values() for service in store.nodes}
+
+    @property
+    def described_services(self) -> set[str]:
+        """The services without which a test cannot do what they say."""
+        proxies = (store.proxies for store in self.stores.values())
+        named = [*self.commands.values(), *self.groups.values(), *proxies]
+        return set(self.driven).union(self.s3, self.callers, *named)
 
     @property
     def has_store(self) -> bool:
@@ -193,6 +206,9 @@ _EXAMPLES = {
     "add_volumes": "{db: [/data]}",
     "callers": callers.EXAMPLE,
     "backups": backups.EXAMPLE,
+    "copy": "true",
+    "may_pause": "true",
+    "may_reach": reach.EXAMPLE,
 }
 """The form of each key's value, for error messages."""
 
@@ -265,6 +281,9 @@ def _combine(model: Model, overrides: Hints) -> Hints:
         add_volumes=_points_by_service(in_file.add_volumes, groups),
         callers=_by_service(in_file.callers, groups),
         backups=in_file.backups,
+        copy=in_file.copy,
+        may_pause=in_file.may_pause or overrides.may_pause,
+        may_reach=in_file.may_reach,
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
@@ -361,6 +380,7 @@ def _validate_groups(groups: Mapping[str, Sequence[str]], in_file: Hints, model:
 def _validate(hints: Hints, model: Model) -> None:
     _validate_patterns(hints)
     _require_pairs(hints)
+    reach.parse_hosts(hints.may_reach)
     for mistake in stores.find_mistakes(hints.stores, hints.groups, model["services"]):
         raise mistake
     for mistake in callers.find_mistakes(hints.callers, hints.stores):

@@ -1,4 +1,4 @@
-"""The containers in which the agents of `straybit_faults.disk` run."""
+"""The containers in which the agents of `straybit_faults` run."""
 
 from __future__ import annotations
 
@@ -21,12 +21,14 @@ from straybit.backends.containers.engine import (
 )
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.errors import UnsupportedError
+from straybit_faults.disk.copy_protocol import CopyRequest
+from straybit_faults.disk.drill_protocol import DrillRequest
 from straybit_faults.disk.private.protocol import PrivateRequest
 from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES, DiskReply, DiskRequest
-from straybit_faults.disk.sandbox_protocol import SandboxRequest
+from straybit_faults.gate.protocol import GateRequest
 
 T = TypeVar("T")
-_Request = DiskRequest | PrivateRequest | SandboxRequest
+_Request = DiskRequest | PrivateRequest | CopyRequest | DrillRequest | GateRequest
 
 AGENT = "straybit.disk-agent"
 """The label of the agent's container."""

@@ -54,7 +54,11 @@ class ClusterDisks:
         self._set_aside: list[str] = []
         self._run_without_disks = f"{self._application.run_label}-substitutes"
         self.is_damaged = False
-        self.is_in_sandbox = False
+        self.has_disaster = False
+        self.is_spent = False
+        """Whether it is a copy that is replaced, and not restored."""
+        self.agents = ExitStack()
+        """Ends the other agents that a test has started."""
         self.disposable: set[str] = set()
         """The containers whose data a restore discards, because it is not in the user's volumes."""
         self.before_restore = ExitStack()
@@ -82,6 +86,8 @@ class ClusterDisks:
     def may_keep_data(self) -> bool:
         """Return whether anything that the nodes store can outlive this run."""
         services = self._services
+        if services.copy is not None:
+            return False
         if not self.are_temporary or services.hints.may_damage:
             return True
         return bool(self._mounts_of_users_files(services.names))
@@ -89,6 +95,8 @@ class ClusterDisks:
     def outlives_run(self, *names: str) -> bool:
         """Return whether what these containers have stored may still be there after the run."""
         services, created = self._services, self.created
+        if services.copy is not None:
+            return False
         if services.hints.may_damage:
             return True
         try:
@@ -168,6 +176,8 @@ class ClusterDisks:
 
     def missing_permission(self) -> str:
         """Return what the user has yet to allow for a restore, or an empty string."""
+        if self._services.copy is not None:
+            return ""
         return volumes.describe_missing_permission(
             self.nodes(), created=self.created.names, may_restore=self._services.hints.may_restore
         )
@@ -202,7 +212,7 @@ class ClusterDisks:
 
     def require_possible(self, *damaged: str) -> None:
         """Like `require_restorable`, but take the user's permission for granted."""
-        if self.is_in_sandbox:
+        if self.has_disaster:
             raise VolumeRefusedError("a test with a Disaster has no other fault of disks. Split it")
         scope = self.finder.current()
         if reason := self.missing_copy(*damaged) or scope.why_not(*damaged):
@@ -210,7 +220,7 @@ class ClusterDisks:
         nodes = scope.nodes()
         for name in damaged:
             if name not in nodes:
-                raise VolumeRefusedError(describe_missing_volume(name))
+                raise VolumeRefusedError(describe_missing_volume(self._services, name))
         self.require_unshared()
 
     def require_unshared(self) -> None:
@@ -245,9 +255,21 @@ class ClusterDisks:
                 self._protect(PrivateVolumes, users)
             self.disposable.update(self.nodes())
 
-    def _protect(self, kind: type[SavedVolumes | PrivateVolumes], users: Collection[str]) -> None:
+    def make_volume_private(self, name: str) -> None:
+        """Restart the users of one volume of a copy, with only that on a private disk."""
+        if self._protection is None:
+            self._protect(PrivateVolumes, self.users_of([name]), {name})
+        elif name not in self._protection.names:
+            raise VolumeRefusedError("another folder has a private disk already. Split the test")
+
+    def _protect(
+        self,
+        kind: type[SavedVolumes | PrivateVolumes],
+        users: Collection[str],
+        names: Collection[str] = (),
+    ) -> None:
         """Interrupt the nodes to protect their volumes. No other place does so before a fault."""
-        names = volumes.volumes_in(*self.nodes().values())
+        names = names or volumes.volumes_in(*self.nodes().values())
         self._note_start_order()
         with DeferredSignals(), ExitStack() as on_error:
             self._protection = kind(
@@ -346,16 +368,28 @@ class ClusterDisks:
         ranks = {name: rank for rank, name in enumerate(self._start_order)}
         return sorted(set(names), key=lambda name: ranks.get(name, len(ranks)))
 
+    def discard(self) -> None:
+        """End all agents of a copy that is about to be removed, and put nothing back."""
+        with DeferredSignals():
+            self.before_restore.pop_all()
+            self.agents.close()
+            protection, self._protection = self._protection, None
+            if isinstance(protection, PrivateVolumes):
+                protection.disks.agent.close()
+            elif protection is not None:
+                protection.restore(is_damaged=False)
+
     def restore(self) -> bool:
         """Put all volumes back if one was damaged, and return whether one was.
 
         The nodes are started again, but may not be ready. Ctrl-C waits for all of this.
-        The snapshot is removed, unless the restore fails.
+        The snapshot is removed, unless the restore fails. A copy that `is_spent` stays as it is.
         """
+        if self.is_spent:
+            return False
         with DeferredSignals():
             self.before_restore.close()
             self.disposable = set()
-            self.is_in_sandbox = False
             self.finder.forget()
             protection, self._protection = self._protection, None
             was_damaged, self.is_damaged = self.is_damaged, False

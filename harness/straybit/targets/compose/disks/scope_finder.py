@@ -95,6 +95,7 @@ class ScopeFinder:
         foreign = list(find_foreign_mounts(self._services.application, containers))
         unlisted = list(_as_bind_mounts(containers, self._copies.others))
         with_data = self._select_data([*foreign, *unlisted])
+        with_data += self._of_peers(with_data, unlisted)
         # A copy with data is a volume like any other. One with settings must not be emptied.
         as_volumes = self._copies.others.intersection(one.mount.name for one in with_data)
         left_alone = [one for one in (*foreign, *unlisted) if one.mount.name not in as_volumes]
@@ -103,6 +104,19 @@ class ScopeFinder:
         own_files = [one for one in foreign if not self._copies.include(one.mount)]
         exposures = self._find_exposures(containers, scope.nodes(), own_files)
         return replace(scope, exposures=dict(exposures))
+
+    def _of_peers(
+        self, with_data: Collection[ForeignMount], copies: Iterable[ForeignMount]
+    ) -> list[ForeignMount]:
+        """A peer may write to its own folder only after a failover."""
+        places = {
+            (peer, one.point)
+            for peers in replica_sets(self._services.hints)
+            for one in with_data
+            if service_of(one.container) in peers
+            for peer in peers
+        }
+        return [one for one in copies if (service_of(one.container), one.point) in places]
 
     def _scope_of(
         self, containers: _Containers, left_alone: Iterable[ForeignMount], data: list[ForeignMount]
@@ -154,13 +168,15 @@ class ScopeFinder:
                 need_volumes.update(replicas)
         for name in services.names:
             if name not in with_volumes and service_of(name) in need_volumes:
-                yield name, describe_missing_volume(name)
+                yield name, describe_missing_volume(services, name)
             elif name in with_volumes and (reason := why_unstoppable(services, name)):
                 yield name, reason
 
 
-def describe_missing_volume(name: str) -> str:
+def describe_missing_volume(services: ComposeServices, name: str) -> str:
     """Return the refusal of a node whose data is in its container."""
+    if services.copy is not None:
+        return f"{name} has no writable volume, and faults of disks need one. Give it a volume"
     return (
         f"{name} has no writable volume, and straybit neither damages nor restores "
         "a container's own layer. Give it a volume for its data. "

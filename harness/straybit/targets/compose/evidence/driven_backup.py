@@ -21,7 +21,7 @@ class DrivenBackup:
         self._store = store
 
     @contextmanager
-    def in_sandbox(self) -> Iterator[None]:
+    def during_drill(self) -> Iterator[None]:
         """Let the workload use two tables, and compare the user's data, during the block."""
         with self._store.backed_up() if self._store else nullcontext():
             yield

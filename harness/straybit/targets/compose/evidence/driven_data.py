@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable, Collection
+from functools import cached_property
 from typing import Any
+
+from msgspec.structs import replace
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.survey import Dataset, StoreSurvey
@@ -11,7 +15,7 @@ from straybit.chaos.workload.stores.pool import Connect
 from straybit.stores.catalog import driver_for
 from straybit.stores.node import StoreRun
 from straybit.stores.own_data.contents import DatasetReader
-from straybit.stores.own_data.watch import OwnDataWatch
+from straybit.stores.own_data.watch import OwnDataWatch, VolatileData
 from straybit.stores.own_data.weakest import copy_weakest
 from straybit.stores.settings import AUTO
 from straybit.stores.weaknesses import quote_setting
@@ -31,7 +35,9 @@ class DrivenData:
         *,
         ask: Callable[[Collection[str]], StoreSurvey],
         connect: Connect,
+        ask_original: Callable[[], VolatileData],
     ) -> None:
+        self._ask_original = ask_original
         self._services = services
         self._run = run
         self._ask = ask
@@ -47,6 +53,23 @@ class DrivenData:
         if line not in self._announced:
             self._announced.add(line)
             announce(line)
+
+    @cached_property
+    def _inherited(self) -> VolatileData:
+        return self._ask_original()
+
+    def with_original(self, survey: StoreSurvey) -> StoreSurvey:
+        """Add the datasets that the copy lacks, since the original has them only in memory."""
+        if why := self._inherited.why_unread:
+            self._announce_once(
+                f"{survey.name}: straybit could not ask your own container for data that is only "
+                f"in memory ({why}). The copy lacks that, so it is not tested."
+            )
+        names = {dataset.name for dataset in survey.datasets}
+        lost = [dataset for dataset, _ in self._inherited.readings if dataset.name not in names]
+        if not lost:
+            return survey
+        return replace(survey, datasets=(*lost, *survey.datasets), new_dataset=None)
 
     def survey(self, away: Collection[str] = ()) -> StoreSurvey:
         """Ask the nodes, and announce what they do not tell."""
@@ -94,7 +117,12 @@ class DrivenData:
             item_noun=driver.item_noun,
             find_writer=self._find_writer,
             away=away,
+            inherited=self._inherited.readings,
+            has_crashed=self._has_crashed,
         )
+
+    def _has_crashed(self, node: str) -> bool:
+        return self._services.last_statuses.get(container_of(node)) == 128 + signal.SIGKILL
 
     def _find_writer(self) -> str:
         """Return who else could write to the store, apart from its own software."""

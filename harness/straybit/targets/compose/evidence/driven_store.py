@@ -41,6 +41,7 @@ from straybit.targets.compose.evidence.driven_data import DrivenData
 from straybit.targets.compose.evidence.driven_log import DrivenLog
 from straybit.targets.compose.evidence.driven_room import StoreInspector
 from straybit.targets.compose.evidence.login_errors import explain_login
+from straybit.targets.compose.evidence.original_store import read_original
 from straybit.targets.compose.network.node_names import container_of, node_of
 
 PROBE_TIMEOUT_S = 3.0
@@ -65,7 +66,13 @@ class DrivenStore:
         self._pool = ConnectionPool(self._connect)
         self._stores: list[Store] = []
         self._only_leaders_write = False
-        self._data = DrivenData(services, self._run, ask=self.survey, connect=self._connect)
+        self._data = DrivenData(
+            services,
+            self._run,
+            ask=self.survey,
+            connect=self._connect,
+            ask_original=lambda: read_original(name, self.nodes, services),
+        )
         self._inspector = StoreInspector(
             name, self.errors_of, memory_limits=self._memory_limits, say=announce
         )
@@ -237,7 +244,7 @@ class DrivenStore:
         survey = survey_store(self.name, self._run.nodes, self._probing, away=away)
         survey = driven_survey.complete(survey, self._facts, self._services)
         return msgspec.structs.replace(
-            survey,
+            self._data.with_original(survey),
             only_leaders_write=self._only_leaders_write,
             can_read_own_data=issubclass(self._driver, DatasetReader),
         )

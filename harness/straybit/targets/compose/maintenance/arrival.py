@@ -66,14 +66,17 @@ class NewNode(ClusterChange):
     def _sort_mounts(self) -> tuple[list[str], list[str]]:
         """Return the points that get new volumes, and those that it shares with other nodes."""
         protected = volumes_in(*self._system.disks.nodes().values())
-        with_data = self._services.hints.copy_mounts.get(service_of(self.peer), ())
+        peers_mounts = self._system.disks.nodes().get(container_of(self.peer), {})
+        with_data = {point for point, volume in peers_mounts.items() if volume}
+        folders = self._system.disks.created.copies
         emptied, shared = [], []
         for mount in self._writable_mounts():
             point = mount["target"].rstrip("/")
             volume = self._model.get("volumes", {}).get(mount.get("source"), {})
-            if volume.get("name") in protected:
+            is_copy = volume.get("name") in folders.volumes or mount.get("source") in folders.files
+            if volume.get("name") in protected or (is_copy and point not in with_data):
                 shared.append(point)
-            elif mount["type"] == "volume" or point in with_data:
+            elif mount["type"] == "volume":
                 emptied.append(point)
             else:
                 raise VolumeRefusedError(

@@ -3,6 +3,7 @@
 A node without a volume needs no copy, since its data stays in its own, stopped container.
 But no peer with such data may go on running: it could follow an empty substitute, and lose it.
 And no peer may be rolled back, since its volume would then be older than that data.
+None of this concerns a copy of the application, which is discarded afterwards.
 """
 
 from __future__ import annotations
@@ -31,6 +32,12 @@ class ContainerRecreation(Substitution):
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], fault: str) -> None:
         self._disks = system.disks
+        if system.backend.services.copy is not None:
+            super().__init__(system, nodes, fault, protected=())
+            with self._explaining():
+                self._require_known_volumes()
+            return
+
         names = system.backend.containers_of(*nodes)
         with explaining(fault):
             scope = self._disks.finder.current()
@@ -96,6 +103,7 @@ class ContainerRecreation(Substitution):
         services = self._services
         with self._explaining():
             self._disks.set_aside(self._names)
+            self._disks.is_spent = services.copy is not None
             for name in self._names:
                 self._create(name, changes_of_down(services.details[name], self._service(name)))
             for names in self._order().stops():

@@ -13,6 +13,7 @@ from typing import Any
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.targets.compose.containers.creation import INHERITED_HOST_NAME
 from straybit.targets.compose.description.links import Model
 
 Reply = Mapping[str, Any]
@@ -44,7 +45,9 @@ def own_config(container: Reply, image: Reply, service: Model) -> dict[str, Any]
     inherited = {line for line in defaults.get("Env") or () if line.split("=")[0] not in named}
     config["Env"] = [line for line in config.get("Env") or () if line not in inherited]
     config.pop("Volumes", None)
-    if config.get("Hostname") == _short_id(container):
+    labels = config["Labels"] = dict(config.get("Labels") or {})
+    is_inherited = labels.pop(INHERITED_HOST_NAME, None) is not None
+    if is_inherited or config.get("Hostname") == _short_id(container):
         del config["Hostname"]
     if not service.get("mac_address"):
         config.pop("MacAddress", None)

@@ -5,13 +5,14 @@ from __future__ import annotations
 import io
 import secrets
 import tarfile
-from collections.abc import Mapping
+from collections.abc import Callable
 from functools import partial
+from typing import Any
 
 from docker import APIClient
 
 from straybit.backends.containers.engine import Engine
-from straybit.backends.containers.guardian import Creation
+from straybit.targets.compose.containers.creation import create_container
 from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
@@ -27,50 +28,33 @@ def create_substitute(
     disks: ClusterDisks,
     changes: settings.MountChanges,
     image: str = "",
+    adjust: Callable[[dict[str, Any]], dict[str, Any]] = dict,
 ) -> str:
-    """Return the id of a new container that lasts until the restore. Raises EngineError."""
+    """Return the id of a new container that lasts until the restore. Raises EngineError.
+
+    `adjust` can change the request that creates it.
+    """
     old = engine.ask(lambda api: api.inspect_container(id), "a container cannot be inspected")
     old_image = inspect_image(engine, old["Image"])
     body = settings.own_config(old, old_image, service)
     labels = {SUBSTITUTES: old["Name"].lstrip("/"), **body["Labels"], **disks.labels}
-    # Before version 25, the engine creates a container in only one network.
-    others = settings.endpoints(old, service)
-    mode = old["HostConfig"]["NetworkMode"]
-    main = {mode: others.pop(mode)} if mode in others else {}
     body |= {
         "Image": image or old["Image"],
         "Labels": labels,
         "HostConfig": settings.host_config(old, changes),
-        "NetworkingConfig": {"EndpointsConfig": main},
+        "NetworkingConfig": {"EndpointsConfig": settings.endpoints(old, service)},
     }
     name = f"straybit-{secrets.token_hex(2)}-{labels[SUBSTITUTES]}"
-    disks.guardian.do(Creation(name, body))
-    engine.ask(partial(connect, name, others), f"{name} cannot be connected")
+    new_id = create_container(engine, disks.guardian, name, adjust(body))
     for path in settings.injected_files(old, service):
         engine.ask(partial(copy_file, id, name, path), f"{path} cannot be copied")
-    return engine.inspect(name, f"{name} cannot be inspected").id
+    return new_id
 
 
 def inspect_image(engine: Engine, image: str) -> Reply:
     """Return the details of an image. Raises EngineError."""
     reply: Reply = engine.ask(lambda api: api.inspect_image(image), image)  # type: ignore[no-untyped-call]
     return reply
-
-
-def connect(name: str, places: Mapping[str, Reply], api: APIClient) -> None:
-    """Give a container its place in each of these networks."""
-    for network, place in places.items():
-        addresses = place.get("IPAMConfig") or {}
-        api.connect_container_to_network(
-            name,
-            network,
-            ipv4_address=addresses.get("IPv4Address"),
-            ipv6_address=addresses.get("IPv6Address"),
-            aliases=place.get("Aliases"),
-            links=[link.split(":") for link in place.get("Links") or ()],
-            driver_opt=place.get("DriverOpts"),
-            mac_address=place.get("MacAddress"),
-        )
 
 
 def copy_file(source: str, target: str, path: str, api: APIClient) -> None:

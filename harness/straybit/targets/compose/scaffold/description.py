@@ -244,6 +244,8 @@ class DescriptionDraft:
     def text(self, compose_file: str) -> str:
         """Return the file. `compose_file` is the path from its folder."""
         sections = {
+            "copy": self._copy_lines(),
+            "may_pause": self._pause_lines(),
             "stores": self._store_lines(),
             "callers": self._caller_lines(),
             "groups": self._group_lines(),
@@ -251,7 +253,7 @@ class DescriptionDraft:
             **{key: self._command_lines(key) for key in self._entries},
             "checks": self._check_lines(),
             "backups": self._backup_lines(),
-            "copy_mounts": self._copy_lines(),
+            "copy_mounts": self._mount_lines(),
             "add_volumes": self._volume_lines(),
             "may_restore": self._permission_lines(),
         }
@@ -323,6 +325,8 @@ class DescriptionDraft:
         entries = self._by_group(self._entries[key])
         if key == "traffic" and self._needs_traffic:
             yield "# Runs on this machine: uses the application, and fails if a service is missing."
+            if self._seen.hints.copy:
+                yield "# A published port of the copy is at http://$$STRAYBIT_SERVICE_PORT."
             yield f"traffic: {BLANK_COMMAND}"
         if key == "leader" and not entries:
             yield from self._optional_leader_lines()
@@ -379,6 +383,16 @@ class DescriptionDraft:
                     yield from (f"#   {line}" for line in _script_lines(key, script))
 
     def _copy_lines(self) -> Iterator[str]:
+        if self._seen.hints.copy:
+            yield "# The tests run on a sealed copy of the application. Yours is only read."
+            yield "copy: true"
+
+    def _pause_lines(self) -> Iterator[str]:
+        if self._seen.hints.may_pause:
+            yield "# If your containers never rest, they are paused for the last pass of that copy."
+            yield "may_pause: true"
+
+    def _mount_lines(self) -> Iterator[str]:
         if self._seen.copy_mounts:
             yield "# Your folders with data are mounted here. If straybit creates the containers,"
             yield "# they run on copies, which the tests of disks need."
@@ -395,7 +409,8 @@ class DescriptionDraft:
             yield f"  {_scalar(service)}: {_sequence(points)}"
 
     def _permission_lines(self) -> Iterator[str]:
-        if set(self._seen.with_volumes).difference(self._seen.why_no_rot):
+        seen = self._seen
+        if not seen.hints.copy and set(seen.with_volumes).difference(seen.why_no_rot):
             yield "# Faults of disks end with a rollback of these services' volumes, which discards"
             yield "# whatever was written during the test. To allow that, remove the next `#`."
             yield "# straybit needs no permission for volumes that it has created itself."

@@ -45,7 +45,8 @@ class DiskSurvey:
         own_stores = [service for stores in replica_sets(seen.hints) for service in stores]
         stores = [service for cluster in seen.clusters for service in cluster.services]
         unmounted = self._disks.finder.unmounted_data(sorted(self._services.names))
-        add_volumes = _choose_volumes(unmounted)
+        is_copy = self._services.copy is not None
+        add_volumes = {} if is_copy else _choose_volumes(unmounted)
         scope, folders = self._disks.finder.with_copies(
             [*stores, *own_stores, *seen.s3], add_volumes
         )
@@ -55,7 +56,7 @@ class DiskSurvey:
         return replace(
             seen,
             with_volumes=sorted(set(map(service_of, scope.nodes()))),
-            copy_mounts=copy_mounts,
+            copy_mounts={} if is_copy else copy_mounts,
             unmounted=[(name, one.path) for name, own in unmounted.items() for one in own],
             add_volumes=add_volumes,
             without_mounts=[name for name in seen.images if not scope.with_mounted_data(name)],

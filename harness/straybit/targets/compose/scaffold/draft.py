@@ -128,6 +128,9 @@ class SuiteDraft:
         subject = f"{self._name_of(cluster)} {part}".strip()
         self._tests[template].append((subject, values))
 
+    def _guard(self, subject: str) -> str:
+        return "" if self._seen.hints.copy else templates.GUARD.format(subject=subject)
+
     def _omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
         self.omissions.append(f"No test of {fault} for {self._name_of(cluster)}: {reason}.")
 
@@ -291,15 +294,16 @@ class SuiteDraft:
         seen = self._seen
         services = seen.with_callees(cluster.services)
         reasons = [seen.unkillable.get(name) for name in services]
-        reasons += [
-            seen.why_no_rot.get(name) for name in services if name not in seen.without_mounts
-        ]
+        if not seen.hints.copy:  # a copy needs no restore
+            with_mounts = (name for name in services if name not in seen.without_mounts)
+            reasons += map(seen.why_no_rot.get, with_mounts)
         if not (self._with_command("read", cluster) or seen.stores_objects(cluster)):
             reasons.append(_NO_WORKLOAD)
         if reason := next(filter(None, reasons), ""):
             self._omit("`down` and `up`", cluster, reason)
         else:
-            self._add(templates.DOWN_TEST, cluster, nodes=self._names_source(services))
+            nodes = self._names_source(services)
+            self._add(templates.DOWN_TEST, cluster, nodes=nodes, guard=self._guard("fault"))
 
     def _add_storm(self, cluster: SeenCluster) -> None:
         nodes = self._description.group_of(cluster.services) or cluster.services
@@ -356,13 +360,15 @@ class SuiteDraft:
         services = with_volumes.intersection(_with_data(cluster))
         group = self._description.group_of(services)
         if len(services) == 1:
-            self._add(templates.POWER_TEST, cluster, nodes=services.pop())
+            nodes = services.pop()
         elif group and with_volumes.issuperset(self._description.groups[group]):
-            self._add(templates.POWER_TEST, cluster, nodes=group)
+            nodes = group
         else:
             self._omit(
                 "a power failure", cluster, "no entry of `groups` has just its nodes with data"
             )
+            return
+        self._add(templates.POWER_TEST, cluster, nodes=nodes, guard=self._guard(f'"{nodes}"'))
 
     def _add_rot_among(self, holders: Sequence[str], cluster: SeenCluster) -> None:
         service = service_of(holders[-1])
@@ -380,7 +386,8 @@ class SuiteDraft:
             body = self._expectation(files.check)
             if service in self._seen.hints.read:
                 body = templates.WITH_USERS_READ.format(rest=body)
-            self._add(templates.ROT_TEST, cluster, files.name, node=node, fault=fault, body=body)
+            values = {"node": node, "fault": fault, "body": body, "guard": self._guard("node")}
+            self._add(templates.ROT_TEST, cluster, files.name, **values)
 
     # -- messages ----------------------------------------------------------------------------------
 

@@ -49,7 +49,7 @@ def list_risks(seen: SeenApplication) -> list[str]:
     for event in _Event:
         for reason in reasons[event]:
             by_reason.setdefault(reason, f"{event.value}: {reason}.")
-    return list(by_reason.values())
+    return [*by_reason.values(), *seen.risks]
 
 
 def _of_lost_writes(

@@ -122,6 +122,10 @@ class SeenApplication:
     """The stores, groups and services that its description names under `backups`."""
     backup_jobs: Sequence[str] = ()
     """The services that look as if they took backups, also those with a profile."""
+    gaps: Sequence[str] = ()
+    """A sentence for each thing that its copy has lacked."""
+    risks: Sequence[str] = ()
+    """Those of them that are defects of the application."""
 
     @cached_property
     def calls(self) -> list[tuple[str, str]]:

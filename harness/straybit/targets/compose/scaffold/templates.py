@@ -38,12 +38,15 @@ def test_a_rolling_restart_loses_nothing{suffix}(cluster):
     trial.expect_recovered()
     # To limit the time without a successful write, add trial.expect_outage(at_most_s=5)
 """
+GUARD = """\
+    if reason := cluster.missing_permission({subject}):
+        pytest.skip(reason)
+"""
+"""For a test that needs a permission, unless it runs on a copy."""
 DOWN_TEST = """
 def test_the_data_survives_down_and_up{suffix}(cluster):
     fault = DownAndUp({nodes})
-    if reason := cluster.missing_permission(fault):
-        pytest.skip(reason)
-    with cluster.trial(fault) as trial:
+{guard}    with cluster.trial(fault) as trial:
         trial.watch(1)  # then they get new containers, as after `docker compose down` and `up`
     trial.expect_recovered()
 """
@@ -118,16 +121,12 @@ NO_KNOWN_PROMISE = """\
 ROT_TEST = """
 def test_bit_rot_reaches_no_client{suffix}(cluster):
     node = {node}
-    if reason := cluster.missing_permission(node):
-        pytest.skip(reason)
-    with cluster.trial({fault}) as trial:
+{guard}    with cluster.trial({fault}) as trial:
         {body}
 """
 POWER_TEST = """
 def test_a_power_failure_loses_nothing{suffix}(cluster):
-    if reason := cluster.missing_permission("{nodes}"):
-        pytest.skip(reason)
-    for _ in range(3):  # a store that syncs on a timer may survive one by luck
+{guard}    for _ in range(3):  # a store that syncs on a timer may survive one by luck
         with cluster.trial(PowerLoss("{nodes}")) as trial:
             trial.watch(1)  # the power fails at the end of the block
         trial.expect_recovered()

@@ -8,6 +8,8 @@ from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
 
+from msgspec.structs import replace as replace_fields
+
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
@@ -17,8 +19,12 @@ from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.programs import await_first_start
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying.addresses import address_variables, copy_addresses
+from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.hints import KEY, Hints, S3Hint
+from straybit.targets.compose.description.reach import describe_reach
 from straybit.targets.compose.evidence.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold import s3_tryout
@@ -50,32 +56,62 @@ WATCH_S = 5.0
 TRAFFIC_INTERVAL_S = 0.5
 
 
-def watch_application(application: Application, say: Say) -> SeenApplication:
-    """Attach to an application for a while. Raises BackendError, ProxyError and TargetError."""
-    hints = read_hints(application, Hints(), say)
+def watch_application(
+    application: Application, say: Say, *, in_place: bool, may_pause: bool = False
+) -> SeenApplication:
+    """Attach to a copy for a while, or `in_place`. Raises BackendError, ProxyError and TargetError.
+
+    A description that exists decides by itself between the two.
+    """
+    hints = read_hints(application, Hints(may_pause=may_pause), say)
+    is_described = application.description is not None
+    if in_place and hints.copy:
+        raise TargetError("--in-place contradicts `copy: true` in x-straybit. Remove one of them.")
+    hints = replace_fields(hints, copy=hints.copy or not (in_place or is_described))
     # Attaching would run the `reset` commands, and looking must not erase any data.
     harmless = Hints(
-        may_restart=hints.may_restart, may_damage=hints.may_damage, copy_mounts=hints.copy_mounts
+        may_restart=hints.may_restart,
+        may_damage=hints.may_damage,
+        copy_mounts=hints.copy_mounts,
+        copy=hints.copy,
+        may_pause=hints.may_pause,
+        may_reach=hints.may_reach,
     )
-    with behind_proxies(
-        application,
-        harmless,
-        lambda _: "",
-        say=say,
-        show_progress=say,
-        names_replicas=True,
-        is_draft=True,
-    ) as session:
-        session.services.covers_replicas = True
-        host = ComposeHost(session.services, session.proxies.server, seed=0)
+    if hints.copy and hints.may_reach:
+        say(describe_reach(hints.may_reach))
+    with (
+        closing(CopyStarters()) as copies,
+        behind_proxies(
+            application,
+            harmless,
+            lambda _: "",
+            say=say,
+            show_progress=say,
+            names_replicas=True,
+            is_draft=True,
+            copies=copies if hints.copy else None,
+        ) as session,
+    ):
+        services = session.services
+        services.covers_replicas = True
+        if services.copy is not None:
+            _show_addresses(services, say)
+        host = ComposeHost(services, session.proxies.server, seed=0)
         with closing(host.s3_endpoints):
             try:
-                seen = _Watch(
-                    session, host, hints, say, is_described=application.description is not None
-                ).run()
+                seen = _Watch(session, host, hints, say, is_described=is_described).run()
             finally:
                 remove_bucket(host.s3_endpoints, say, session.disks.outlives_run)
+        if services.copy is not None:
+            seen = replace(seen, gaps=services.copy.find_gaps(), risks=services.copy.risks)
     return _with_backups(seen, application)
+
+
+def _show_addresses(services: ComposeServices, say: Say) -> None:
+    places = address_variables(services.application.model)
+    for variable, address in copy_addresses(services).items():
+        name, port = places[variable]
+        say(f"Until init ends, the copy of {name}:{port} is at http://{address}")
 
 
 def _with_backups(seen: SeenApplication, application: Application) -> SeenApplication:

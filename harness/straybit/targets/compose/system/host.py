@@ -138,7 +138,7 @@ class ComposeHost(TargetHost):
                 f"{', '.join(unchecked)}: nothing shows whether a store is used again after "
                 "a fault. Name such a service in `callers`, or in the `proxies` of its store."
             )
-        return lines
+        return [*(services.copy.find_gaps() if services.copy else ()), *lines]
 
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""

@@ -93,6 +93,8 @@ class ComposeSystem(InstrumentedSystem):
     application_replicas: Collection[str] | None = ()
     replacement_s = math.inf
     """How long a new application would take, if one may replace this. No repair gets longer."""
+    is_only_for_disaster = False
+    """Whether it is sealed, although its description does not ask for that."""
 
     def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:
         self.backend = host
@@ -123,6 +125,11 @@ class ComposeSystem(InstrumentedSystem):
         self._last_run_at = 0.0
         self._resetting = threading.Lock()
         """Held from a reset to the end of its traffic, since the state may differ in between."""
+
+    @property
+    def is_sealed(self) -> bool:
+        """Whether it is a copy that reaches no host at all."""
+        return self._services.copy is not None and not self._services.hints.may_reach
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
@@ -267,6 +274,8 @@ class ComposeSystem(InstrumentedSystem):
         unless the whole application can be replaced instead.
         If so, and a trial `has_waited` for it in vain, only a start is worth another wait.
         """
+        if self.disks.is_spent:
+            return False
         with suppress(BackendError, ProxyError):
             self.backend.links.reset()
             self._has_had_flips = False

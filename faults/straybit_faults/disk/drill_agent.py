@@ -1,4 +1,4 @@
-"""The program that makes the copies of a sandbox, and works on them. It can only read originals."""
+"""The program that measures, searches and empties the volumes of a copy, in a test of a backup."""
 
 from __future__ import annotations
 
@@ -8,41 +8,36 @@ from pathlib import Path
 
 import msgspec
 
-from straybit_faults.disk import sandbox_protocol as protocol
+from straybit_faults.disk import drill_protocol as protocol
 from straybit_faults.disk.files import find_matches, regular_files
-from straybit_faults.disk.folders import check_mount, copy_mount
+from straybit_faults.disk.folders import empty_folder
 from straybit_faults.disk.protocol import VOLUMES, DiskError
 from straybit_faults.disk.serving import serve
 
 
-class SandboxAgent:
-    """Each folder in `copies` belongs to the entry of the same name in `originals`."""
+class DrillAgent:
+    """Works on each folder in `volumes`."""
 
-    def __init__(self, originals: Path, copies: Path) -> None:
-        self._originals = originals
-        self._copies = copies
+    def __init__(self, volumes: Path) -> None:
+        self._volumes = volumes
         self._marked_at = 0.0
 
-    def perform(self, request: protocol.SandboxRequest) -> object:
+    def perform(self, request: protocol.DrillRequest) -> object:
         """Return the result of a request. Raises DiskError and OSError."""
         match request:
-            case protocol.CheckOriginal(name, max_bytes):
-                return check_mount(self._originals / name, self._copies / name, max_bytes=max_bytes)
-            case protocol.CopyOriginal(name, max_bytes):
-                copy_mount(self._originals / name, self._copies / name, max_bytes=max_bytes)
             case protocol.Mark():
                 self._marked_at = time.time()
             case protocol.MeasureFolder(path):
                 return self._measure(self._folder_at(path))
             case protocol.EmptyFolder(path):
-                _empty(self._folder_at(path))
-            case protocol.SearchCopy(name, pattern):
-                files = regular_files(self._copies, {"": name})
+                empty_folder(self._folder_at(path))
+            case protocol.SearchVolume(name, pattern):
+                files = regular_files(self._volumes, {"": name})
                 return any(find_matches([file], pattern) for file in files)
         return None
 
     def _folder_at(self, path: str) -> Path:
-        folder = self._copies / path
+        folder = self._volumes / path
         if folder.resolve() != folder:
             raise DiskError(f"{folder.name} is behind a symbolic link. Name the folder itself")
         return folder
@@ -60,18 +55,10 @@ class SandboxAgent:
         )
 
 
-def _empty(folder: Path) -> None:
-    for entry in list(folder.iterdir()) if folder.is_dir() else ():
-        if entry.is_dir() and not entry.is_symlink():
-            shutil.rmtree(entry)
-        else:
-            entry.unlink()
-
-
 def main() -> None:
     """Answer each request on standard input."""
-    agent = SandboxAgent(Path(VOLUMES), Path(protocol.COPIES))
-    serve(msgspec.json.Decoder(protocol.SandboxRequest), agent.perform)
+    agent = DrillAgent(Path(VOLUMES))
+    serve(msgspec.json.Decoder(protocol.DrillRequest), agent.perform)
 
 
 if __name__ == "__main__":

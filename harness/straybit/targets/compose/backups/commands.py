@@ -1,4 +1,4 @@
-"""Run the commands of a backup or a restore in a sandbox.
+"""Run the commands of a backup or a restore in a copy.
 
 A command runs in its service's container, as with `docker compose exec`. If that is not running,
 it gets a new one, as with `docker compose run`.
@@ -14,9 +14,9 @@ from functools import partial
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import EngineError
+from straybit.targets.compose.backups.containers import DrillContainers
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand, split_plain_command
-from straybit.targets.compose.sandbox.sandbox import Sandbox
 
 TIMEOUT_S = 900.0
 POLL_S = 0.05
@@ -25,11 +25,11 @@ _Step = Callable[[], str]
 """Runs one command, and returns how it has failed."""
 
 
-class SandboxCommands:
+class DrillCommands:
     """Methods raise BackendError. `key` names the commands, which may contain passwords."""
 
-    def __init__(self, sandbox: Sandbox, services: ComposeServices) -> None:
-        self._sandbox = sandbox
+    def __init__(self, containers: DrillContainers, services: ComposeServices) -> None:
+        self._containers = containers
         self._services = services
         self._engine = services.application.engine
 
@@ -38,7 +38,7 @@ class SandboxCommands:
         return _first_failure(self._prepare(key, commands))
 
     def start(self, key: str, commands: Mapping[str, str]) -> Future[str]:
-        """Like `run`, in the background. The removal of the sandbox ends that at the latest."""
+        """Like `run`, in the background. The removal of the copy ends that at the latest."""
         steps = self._prepare(key, commands)
         result: Future[str] = Future()
 
@@ -55,15 +55,12 @@ class SandboxCommands:
         steps: list[_Step] = []
         for name, command in commands.items():
             if name in self._services.names and self._services.running(name):
-                id = self._services.id_of(name)
-                steps.append(partial(self._execute, name, id, UserCommand(key, command, TIMEOUT_S)))
+                steps.append(partial(self._execute, name, UserCommand(key, command, TIMEOUT_S)))
             else:
                 steps.append(partial(self._run_job, key, name, self._create_job(name, command)))
         return steps
 
-    def _execute(self, name: str, id: str, command: UserCommand) -> str:
-        if self._services.id_of(name) != id:  # it must never run in the user's own container
-            return f"`{command.key}` did not run, because the sandbox is gone"
+    def _execute(self, name: str, command: UserCommand) -> str:
         try:
             self._services.shells.run(name, command)
         except BackendError as error:
@@ -71,10 +68,10 @@ class SandboxCommands:
         return ""
 
     def _create_job(self, name: str, command: str) -> str:
-        id = self._sandbox.create_job(name, ["sh", "-c", command])
+        id = self._containers.create_job(name, ["sh", "-c", command])
         if self._has_shell(id):
             return id
-        return self._sandbox.create_job(name, split_plain_command(command, name))
+        return self._containers.create_job(name, split_plain_command(command, name))
 
     def _has_shell(self, id: str) -> bool:
         try:
@@ -91,6 +88,7 @@ class SandboxCommands:
 
         failure = f"`{key}` failed in {name}"
         try:
+            self._services.application.require_separation(id)
             self._engine.ask(lambda api: api.start(id), "its container did not start")
         except EngineError as error:
             return f"{failure}: {error}"

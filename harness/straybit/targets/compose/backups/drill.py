@@ -10,17 +10,16 @@ from functools import partial
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.backups import Backups, Loss
-from straybit.chaos.errors import InvalidTrial, UnsupportedError
+from straybit.chaos.errors import InvalidTrial, Retry, UnsupportedError
 from straybit.chaos.history.backup import FolderChange
+from straybit.targets.compose.backups.commands import DrillCommands
+from straybit.targets.compose.backups.containers import DrillContainers
+from straybit.targets.compose.backups.folders import StoreFolders
 from straybit.targets.compose.description.backups import EXAMPLE
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.evidence.driven_backup import DrivenBackup
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.sandbox.commands import SandboxCommands
-from straybit.targets.compose.sandbox.folders import StoreFolders
-from straybit.targets.compose.sandbox.refusals import find_nested
-from straybit.targets.compose.sandbox.sandbox import Sandbox
 from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.readiness import START_POLL_S
 from straybit.targets.compose.system.system import ComposeSystem
@@ -32,31 +31,23 @@ UNCHANGED_S = 10.0
 
 
 class ContainerBackups(Backups):
-    """See `Backups`. All drills of a test share one sandbox."""
+    """See `Backups`."""
 
     def __init__(self, system: ComposeSystem) -> None:
-        self.system = system
-        self.sandbox: Sandbox | None = None
-        """The one that the application is in."""
+        self._system = system
 
     def drill(self, name: str, fault: str, *, keeps_old: bool, fills_disk: bool) -> ContainerDrill:
         """See Backups."""
-        described = self.system.backend.services.hints.backups
+        services = self._system.backend.services
+        described = services.hints.backups
         if name not in described:
             advice = f"write `backups: {EXAMPLE}`"
             if described:
                 advice = suggest_alternatives(name, list(described), "there are")
             raise UnsupportedError(f"{fault}: x-straybit has no backup of {name!r}; {advice}")
-        return ContainerDrill(self, name, fault, keeps_old=keeps_old, fills_disk=fills_disk)
-
-    def new_sandbox(self) -> Sandbox:
-        """Return one with the services of all commands."""
-        services = self.system.backend.services
-        hints = services.hints
-        named: set[str] = set()
-        for hint in hints.backups.values():
-            named.update(*hint.commands(services.names[0], hints.groups).values())
-        return Sandbox(self.system, sorted(named.difference(services.names)))
+        if not self._system.is_sealed:
+            raise InvalidTrial(f"{fault} needs a sealed copy", retry=Retry.SEALED)
+        return ContainerDrill(self._system, name, fault, keeps_old=keeps_old, fills_disk=fills_disk)
 
 
 class ContainerDrill:
@@ -65,12 +56,14 @@ class ContainerDrill:
     _folders: StoreFolders
 
     def __init__(
-        self, backups: ContainerBackups, name: str, fault: str, *, keeps_old: bool, fills_disk: bool
+        self, system: ComposeSystem, name: str, fault: str, *, keeps_old: bool, fills_disk: bool
     ) -> None:
-        self._backups = backups
-        self._system = system = backups.system
+        self._system = system
         self._host = host = system.backend
         self._services = host.services
+        assert host.services.copy is not None, "a drill only runs on a copy"
+        self._drill_containers = DrillContainers(system, host.services.copy)
+        self._runner = DrillCommands(self._drill_containers, host.services)
         self._explaining = partial(explaining, fault)
         self._keeps_old = keeps_old
         self._fills_disk = fills_disk
@@ -84,19 +77,16 @@ class ContainerDrill:
         with self._explaining():
             if (fills_disk or not keeps_old) and not self._hint.folders:
                 raise VolumeRefusedError(f"it needs the `folder` of backups.{name}")
-            if backups.sandbox is None:
-                self._require_volumes()
-                backups.new_sandbox()
+            self._drill_containers.require(self._involved)
+            self._require_volumes()
 
     def _require_volumes(self) -> None:
         for name, (folder, *_) in self._system.disks.finder.unmounted_data(
             self._containers
         ).items():
             raise VolumeRefusedError(
-                self._system.disks.missing_volume(name)
-                or f"{name} keeps data in {folder.path}, which is in no volume, and so cannot be "
-                f"copied. Write `add_volumes: {{{service_of(name)}: [{folder.point}]}}` in "
-                "x-straybit, and let straybit create the containers"
+                f"{name} keeps data in {folder.path}, which is in no volume, and so out of a "
+                f"restore's reach. Give it a volume at {folder.point}"
             )
 
     def _commands(self, key: str, leader: str) -> dict[str, str]:
@@ -109,43 +99,42 @@ class ContainerDrill:
         runners = (name for commands in by_key.values() for name in commands)
         return list(dict.fromkeys([*self._containers, *runners]))
 
-    @property
-    def _runner(self) -> SandboxCommands:
-        assert self._backups.sandbox is not None, "the drill has been prepared"
-        return SandboxCommands(self._backups.sandbox, self._services)
-
     # -- before the workload -----------------------------------------------------------------------
 
     def prepare(self) -> None:
         """See Drill."""
+        disks = self._system.disks
         with self._explaining():
-            if (sandbox := self._backups.sandbox) is None:
-                self._enter(self._backups.new_sandbox())
-            elif self._fills_disk and sandbox.private is None:
-                raise VolumeRefusedError("it must be the first disaster of its test")
-            else:
-                self._folders = self._find_folders(sandbox)
-            self._system.disks.before_restore.enter_context(self._store.in_sandbox())
+            if disks.is_protected and not disks.has_disaster:
+                raise VolumeRefusedError("it needs a test without other faults of disks. Split it")
+            for name in self._services.names:
+                if not self._services.running(name):
+                    raise VolumeRefusedError(f"{name} is not running. End that fault first")
+            disks.set_aside(self._containers)
+            disks.has_disaster = disks.is_spent = True
+            self._folders = self._find_folders()
+            if self._fills_disk:
+                self._move_backups_to_private_disk()
+            self._folders.agent = self._drill_containers.open_agent(self._folders.volumes)
+            disks.agents.enter_context(self._store.during_drill())
             if not self._keeps_old:
                 self._folders.remove_backups()
 
-    def _find_folders(self, sandbox: Sandbox) -> StoreFolders:
-        for reason in find_nested({name: sandbox.originals[name] for name in self._involved}):
-            raise VolumeRefusedError(reason)
-        return StoreFolders(sandbox, self._containers, self._involved, self._hint.folders)
+    def _find_folders(self) -> StoreFolders:
+        scope = self._system.disks.finder.current()
+        data_points = {}
+        for name in self._containers:
+            mounts = scope.mounts.get(name, {})
+            data_points[name] = {point for point, volume in mounts.items() if volume}
+        containers = {name: self._drill_containers.details_of(name) for name in self._involved}
+        return StoreFolders(containers, data_points, self._hint.folders)
 
-    def _enter(self, sandbox: Sandbox) -> None:
-        with waiting_for("the services to move to copies of their mounts"):
-            sandbox.survey()
-            self._folders = self._find_folders(sandbox)
-            sandbox.enter(on_private_disk=self._folders.of_backups if self._fills_disk else None)
-        self._backups.sandbox = sandbox
-        self._system.disks.before_restore.callback(setattr, self._backups, "sandbox", None)
+    def _move_backups_to_private_disk(self) -> None:
+        with waiting_for("the backups to move to a private disk"):
+            self._system.disks.make_volume_private(self._folders.of_backups)
         if problems := self._system.await_restart():
             raise InvalidTrial(
-                f"before any backup, the services did not work on their copies: {problems[0]}\n"
-                "There, they have other addresses, and reach no outside host. Their published "
-                "ports only work if straybit has created them, or with `may_restore`."
+                f"before any backup, the services did not work after a restart: {problems[0]}"
             )
 
     # -- the backup --------------------------------------------------------------------------------
@@ -168,7 +157,7 @@ class ContainerDrill:
     @contextmanager
     def filling_disk(self) -> Iterator[Callable[[], bool]]:
         """See Drill."""
-        with self._explaining(), self._folders.filled() as is_used_up:
+        with self._explaining(), self._folders.filled(self._system.disks.private) as is_used_up:
             yield is_used_up
 
     def inspect_folder(self) -> FolderChange | None:
@@ -196,13 +185,12 @@ class ContainerDrill:
 
     def lose_data(self, pattern: str) -> Loss:
         """See Drill."""
-        assert self._backups.sandbox is not None, "the drill has been prepared"
         with self._explaining():
             survivors = (
                 self._folders.describe_survivors(pattern) if self._hint.restore_files else ""
             )
             losses = self._folders.erase_data()
-            self._backups.sandbox.replace(self._containers)
+            self._drill_containers.replace(self._containers)
         receipts = {self._host.node_of(name): loss for name, loss in losses.items()}
         return Loss({node: f"{node} lost {loss}" for node, loss in receipts.items()}, survivors)
 

@@ -1,0 +1,116 @@
+"""The program of a gate or a relay. It answers requests until its input ends."""
+
+from __future__ import annotations
+
+import socket
+import socketserver
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from straybit_faults.disk.protocol import DiskError
+from straybit_faults.disk.serving import serve
+from straybit_faults.gate import protocol
+from straybit_faults.gate.names import read_question
+
+DNS_PORT = 53
+MAX_LOOKUPS = 1000
+KNOCK_TIMEOUT_S = 0.5
+CONNECT_TIMEOUT_S = 10.0
+CHUNK_BYTES = 256 * 1024
+
+
+class GateAgent:
+    """Serves in the background what it has been asked to."""
+
+    def __init__(self) -> None:
+        self._lookups: set[protocol.Lookup] = set()
+
+    def perform(self, request: protocol.GateRequest) -> object:
+        """Return the result of a request. Raises DiskError and OSError."""
+        match request:
+            case protocol.ServeNames():
+                _serve(socketserver.ThreadingUDPServer, DNS_PORT, self._deny)
+            case protocol.ListLookups():
+                return sorted(self._lookups.copy())
+            case protocol.Knock(address, ports):
+                return any(_is_open(address, port) for port in ports)
+            case protocol.Relay(host, ports):
+                pass_on = partial(_pass_on, _resolve(host))
+                for port in ports:
+                    _serve(socketserver.ThreadingTCPServer, port, pass_on)
+        return None
+
+    def _deny(
+        self, request: tuple[bytes, socket.socket], client: tuple[str, int], _: object
+    ) -> None:
+        """The caller is named before it gets its answer, since that may make it exit."""
+        query, server = request
+        if (question := read_question(query)) is None:
+            return
+        if not question.is_reverse and len(self._lookups) < MAX_LOOKUPS:
+            self._lookups.add(protocol.Lookup(_container_at(client[0]), question.name))
+        server.sendto(question.denial, client)
+
+
+def _serve(
+    kind: type[socketserver.ThreadingTCPServer | socketserver.ThreadingUDPServer],
+    port: int,
+    handle: Callable[..., Any],
+) -> None:
+    server = kind(("", port), handle)
+    server.daemon_threads = True
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def _container_at(address: str) -> str:
+    """The engine's name server answers with `CONTAINER.NETWORK`."""
+    try:
+        return socket.gethostbyaddr(address)[0].rpartition(".")[0]
+    except OSError:
+        return address
+
+
+def _is_open(address: str, port: int) -> bool:
+    with suppress(OSError), socket.create_connection((address, port), KNOCK_TIMEOUT_S):
+        return True
+    return False
+
+
+def _resolve(host: str) -> str:
+    """Once the relay is in the copy's networks, the name leads to the relay itself."""
+    try:
+        return socket.gethostbyname(host)
+    except OSError as error:
+        raise DiskError(f"its address cannot be found ({error.strerror})") from None
+
+
+def _pass_on(address: str, client: socket.socket, *_: object) -> None:
+    port = client.getsockname()[1]
+    with suppress(OSError), socket.create_connection((address, port), CONNECT_TIMEOUT_S) as host:
+        host.settimeout(None)
+        replies = threading.Thread(target=_copy, args=(host, client), daemon=True)
+        replies.start()
+        _copy(client, host)
+        replies.join()
+
+
+def _copy(source: socket.socket, sink: socket.socket) -> None:
+    with suppress(OSError):
+        while data := source.recv(CHUNK_BYTES):
+            sink.sendall(data)
+    with suppress(OSError):
+        sink.shutdown(socket.SHUT_WR)
+
+
+def main() -> None:
+    """Answer each request on standard input."""
+    serve(msgspec.json.Decoder(protocol.GateRequest), GateAgent().perform)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,41 @@
+"""The requests that the gate of a copy takes. Each is one line of JSON."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class Lookup(msgspec.Struct, frozen=True, order=True):
+    """A name that a container has asked for, and that no container of the copy has."""
+
+    container: str
+    name: str
+
+
+class _Request(msgspec.Struct, frozen=True, tag=True):
+    pass
+
+
+class ServeNames(_Request, frozen=True):
+    """Answer from now on that no name exists."""
+
+
+class ListLookups(_Request, frozen=True):
+    """Return each different `Lookup` so far."""
+
+
+class Knock(_Request, frozen=True):
+    """Return whether any of these TCP ports accepts a connection."""
+
+    address: str
+    ports: tuple[int, ...]
+
+
+class Relay(_Request, frozen=True):
+    """Look a host up now, and pass all connections to these ports on to it."""
+
+    host: str
+    ports: tuple[int, ...]
+
+
+GateRequest = ServeNames | ListLookups | Knock | Relay

@@ -1,0 +1,115 @@
+"""The containers of a copy that a drill works with: its services, and those of jobs."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import closing
+from functools import partial
+from typing import Any
+
+from straybit.backends.containers.containers import ONE_OFF, service_of
+from straybit.backends.containers.covers import CONFINEMENT
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.threads import DeferredSignals
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.succession import SUBSTITUTES
+from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
+from straybit.targets.compose.maintenance.settings import MountChanges
+from straybit.targets.compose.maintenance.substitutes import create_substitute
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit_faults.disk.protocol import VOLUMES
+
+_NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
+
+
+class DrillContainers:
+    """Creating it changes nothing. Methods raise VolumeRefusedError and BackendError."""
+
+    def __init__(self, system: ComposeSystem, copy: ApplicationCopy) -> None:
+        self._services = system.backend.services
+        self._disks = system.disks
+        self._copy = copy
+        self._model = copy.model_with_profiles()["services"]
+        self._templates: dict[str, str] = {}
+
+    def require(self, names: Collection[str]) -> None:
+        """Refuse unless the copy has the services of these containers."""
+        for service in sorted(set(map(service_of, names)).difference(self._model)):
+            reason = self._copy.left_out.get(service)
+            raise VolumeRefusedError(
+                f"the copy has no service {service!r}: {reason}. "
+                "Test with a compose file without that"
+                if reason
+                else f"the compose file has no service {service!r}"
+            )
+
+    def details_of(self, name: str) -> ContainerDetails:
+        """Return a container of a service. For a job, that never starts."""
+        return self._copy.engine.inspect(self._id_of(name), f"{name} cannot be inspected")
+
+    def _id_of(self, name: str) -> str:
+        if name in self._services.details:
+            return self._services.id_of(name)
+        if name not in self._templates:
+            options = ["--no-start", "--no-deps", "--no-recreate", f"--scale={name}=1"]
+            self._disks.guardian.do(self._copy.compose("up", *options, name))
+            self._templates[name] = self._copy.by_name()[name].id
+        return self._templates[name]
+
+    def open_agent(self, volumes: Collection[str]) -> AgentProcess:
+        """Return an agent that can change these volumes."""
+        mounts = [f"--mount=src={one},dst={VOLUMES}/{one},volume-nocopy" for one in volumes]
+        program = [self._disks.image, "-P", "-m", "straybit_faults.disk.drill_agent"]
+        words = [*CONFINEMENT, *mounts, "--entrypoint=python3", *program]
+        return self._disks.agents.enter_context(closing(AgentProcess(words, self._disks.labels)))
+
+    def replace(self, names: Collection[str]) -> None:
+        """Give stopped containers new ones, with the same volumes."""
+        new_ids: dict[str, str] = {}
+        with DeferredSignals():
+            for name in self._services.with_guests(names):
+                old_id = self._services.id_of(name)
+                new_ids[old_id] = self._create(name, partial(_following, new_ids))
+                self._services.switch(name, new_ids[old_id])
+
+    def create_job(self, name: str, words: Sequence[str]) -> str:
+        """Return the id of a container like that of a name, which will run one command.
+
+        Unlike one of `docker compose run`, it also has the same anonymous volumes.
+        """
+        return self._create(name, partial(_as_job, words))
+
+    def _create(self, name: str, adjust: partial[dict[str, Any]]) -> str:
+        return create_substitute(
+            self._copy.engine,
+            self._id_of(name),
+            service=self._model[service_of(name)],
+            disks=self._disks,
+            changes=MountChanges(),
+            adjust=adjust,
+        )
+
+
+def _following(new_ids: Mapping[str, str], body: dict[str, Any]) -> dict[str, Any]:
+    """Let a container use the namespaces of those that have replaced its hosts."""
+    config = dict(body["HostConfig"])
+    for key in _NAMESPACES:
+        kind, _, id = (config.get(key) or "").partition(":")
+        if kind == "container":
+            config[key] = f"container:{new_ids.get(id, id)}"
+    return body | {"HostConfig": config}
+
+
+def _as_job(words: Sequence[str], body: dict[str, Any]) -> dict[str, Any]:
+    labels = {key: value for key, value in body["Labels"].items() if key != SUBSTITUTES}
+    networks = body["NetworkingConfig"]["EndpointsConfig"]
+    return body | {
+        "Entrypoint": list(words),
+        "Cmd": [],
+        "Healthcheck": {"Test": ["NONE"]},
+        "Labels": {**labels, ONE_OFF: "True"},
+        "OpenStdin": False,
+        "Tty": False,
+        "HostConfig": {**body["HostConfig"], "RestartPolicy": {"Name": "no"}},
+        "NetworkingConfig": {"EndpointsConfig": {network: {} for network in networks}},
+    }

@@ -1,0 +1,90 @@
+"""The copy of a compose application, as its containers and trials see it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.engine import EngineError
+from straybit.targets.compose.containers.application import PROJECT, Application
+from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.description.hints import FILES_KEY, KEY
+from straybit.targets.compose.description.links import Model
+
+FindBreaches = Callable[[Mapping[str, Any], Collection[str]], Iterable[str]]
+"""Gets what the engine says about a container, and the ids of all containers of the copy."""
+
+
+class ApplicationCopy(Application):
+    """The project in `file`, whose content is `model`. It is sealed if it has a `gate`.
+
+    Its own `model` also has the description, and the `ports` that the original publishes.
+    """
+
+    def __init__(
+        self,
+        original: Application,
+        file: Path,
+        model: Model,
+        *,
+        ports: Mapping[str, Sequence[Model]],
+        gate: str,
+        find_breaches: FindBreaches,
+    ) -> None:
+        vars(self).update(vars(original))  # its folder, its description and its engine
+        self.file = file
+        self.project = model["name"]
+        self.label = f"{PROJECT}={self.project}"
+        self._files_read = [file]
+        self._options = [
+            f"--project-name={self.project}",
+            f"--project-directory={original.folder}",
+            f"--file={file}",
+            *(option for option in original._options if option.startswith("--env-file=")),
+        ]
+        services = {name: {**one, "ports": ports[name]} for name, one in model["services"].items()}
+        description = {
+            key: original.model[key] for key in (KEY, FILES_KEY) if key in original.model
+        }
+        self._whole_model = {**model, **description, "services": services}
+        active = {name: one for name, one in services.items() if name in original.model["services"]}
+        self.model = {**self._whole_model, "services": active}
+        self._find_breaches = find_breaches
+        self._separate_ids: set[str] = set()
+
+        self.gate = gate
+        """The id of a container in all its networks."""
+        self.originals: Mapping[str, ContainerDetails] = {}
+        """The running containers whose data it has."""
+        self.find_gaps: Callable[[], Sequence[str]] = list
+        """Returns a sentence for each thing that it lacks."""
+        self.left_out: Mapping[str, str] = {}
+        """The services that it lacks, each with the reason."""
+        self.risks: Sequence[str] = ()
+        """A sentence for each thing that has kept it from starting as it was."""
+        self.is_kept = False
+        """Whether it must outlast the run."""
+
+    def model_with_profiles(self) -> Model:
+        """See Application."""
+        return self._whole_model
+
+    def require_separation(self, id: str) -> None:
+        """See ContainerGroup."""
+        if id in self._separate_ids:
+            return
+        container = self.engine.ask(lambda api: api.inspect_container(id), "it is gone")
+        ids = [summary.id for summary in self.members()]
+        for breach in self._find_breaches(container, ids):
+            raise EngineError(
+                f"straybit does not start {container['Name'].lstrip('/')}, because {breach}, "
+                "which is not part of the copy"
+            )
+        self._separate_ids.add(id)
+
+
+def sealed_copy(application: ContainerGroup) -> ApplicationCopy | None:
+    """Return the application if it is a sealed copy."""
+    return application if isinstance(application, ApplicationCopy) and application.gate else None

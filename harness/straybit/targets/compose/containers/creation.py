@@ -1,0 +1,44 @@
+"""Create a container through the engine's API, in any number of networks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+
+from docker import APIClient
+
+from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.guardian import Creation, Guardian
+
+INHERITED_HOST_NAME = "straybit.inherited-host-name"
+"""The label of a container whose host name the engine has generated for another one."""
+
+
+def create_container(engine: Engine, guardian: Guardian, name: str, body: Mapping[str, Any]) -> str:
+    """Return the id of a new container. Raises EngineError.
+
+    Before version 25, the engine creates a container in only one network.
+    """
+    others = dict(body["NetworkingConfig"]["EndpointsConfig"])
+    mode = body["HostConfig"]["NetworkMode"]
+    main = {mode: others.pop(mode)} if mode in others else {}
+    guardian.do(Creation(name, {**body, "NetworkingConfig": {"EndpointsConfig": main}}))
+    engine.ask(partial(connect, name, others), f"{name} cannot be connected")
+    return engine.inspect(name, f"{name} cannot be inspected").id
+
+
+def connect(name: str, places: Mapping[str, Mapping[str, Any]], api: APIClient) -> None:
+    """Give a container its place in each of these networks."""
+    for network, place in places.items():
+        addresses = place.get("IPAMConfig") or {}
+        api.connect_container_to_network(
+            name,
+            network,
+            ipv4_address=addresses.get("IPv4Address"),
+            ipv6_address=addresses.get("IPv6Address"),
+            aliases=place.get("Aliases"),
+            links=[link.split(":") for link in place.get("Links") or ()],
+            driver_opt=place.get("DriverOpts"),
+            mac_address=place.get("MacAddress"),
+        )

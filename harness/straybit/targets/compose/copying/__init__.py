@@ -1,0 +1,17 @@
+"""Run a copy of an application as a compose project of its own. The original is only read.
+
+Theory of operation.
+
+    original    what it runs: its model, containers, images and networks
+    seed        its files at one moment, which a run takes once
+    project     one copy: a compose file, volumes filled from the seed, and containers
+    attempts    start copies until one works, and say what that has cost
+
+The copy's networks are internal, and the engine's host has no address in them. Unlike a firewall
+in a container, that holds from the first moment, and after straybit's death. straybit gets in
+through the `gate`, a container in all these networks.
+`separation` checks each container before it starts, whatever the other modules have planned.
+
+A description that works in place, and has `copy_mounts`, gets the same copy without the seal.
+That one has the name, the networks and the ports of the original, which has no containers then.
+"""

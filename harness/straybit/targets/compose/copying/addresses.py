@@ -1,0 +1,75 @@
+"""Lead this process and its children to a sealed copy."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
+from functools import partial
+
+from straybit.backends.containers.forwarder import PortForwarder
+from straybit.backends.containers.route import HOST
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.links import Model, published_ports
+from straybit_faults.proxy.address import format_address
+
+
+def address_variables(model: Model) -> dict[str, tuple[str, int]]:
+    """Return the service and the port that each variable, such as STRAYBIT_WEB_8000, leads to."""
+    return {
+        re.sub(r"[^A-Z0-9]", "_", f"straybit_{name}_{port}".upper()): (name, port)
+        for name, service in model["services"].items()
+        for port in published_ports(service)
+    }
+
+
+def copy_addresses(services: ComposeServices) -> dict[str, str]:
+    """Return the value of each of these variables."""
+    places = address_variables(services.application.model)
+    return {
+        variable: format_address(*services.published(name, port))
+        for variable, (name, port) in places.items()
+        if name in services.names
+    }
+
+
+@contextmanager
+def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[None]:
+    """Set the variables of `docker compose`, and those with the addresses, during the block.
+
+    A description that works in place expects its ports, and gets them unless the original runs.
+    """
+    of_compose = {"COMPOSE_FILE": str(copy.file), "COMPOSE_PROJECT_NAME": copy.project}
+    with (
+        _setting(of_compose | copy_addresses(services)),
+        nullcontext() if services.hints.copy or copy.originals else _on_original_ports(services),
+    ):
+        yield
+
+
+@contextmanager
+def _setting(variables: Mapping[str, str]) -> Iterator[None]:
+    before = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            os.environ.pop(name, None)
+        os.environ.update(before)
+
+
+@contextmanager
+def _on_original_ports(services: ComposeServices) -> Iterator[None]:
+    """Forward the ports that the compose file publishes, on the loopback, if they are free."""
+    with ExitStack() as stack:
+        for name, service in services.application.model["services"].items():
+            for port in service.get("ports") or ():
+                outer = str(port.get("published") or "")
+                if outer.isdigit() and port.get("protocol", "tcp") == "tcp":
+                    with suppress(OSError):
+                        forwarder = stack.enter_context(closing(PortForwarder(HOST, int(outer))))
+                        forwarder.forward_to(partial(services.routes.current, name, port["target"]))
+        yield

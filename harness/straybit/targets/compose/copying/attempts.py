@@ -1,0 +1,209 @@
+"""Start copies until one works, each with one more concession, and say what is not tested."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from dataclasses import replace
+from functools import partial
+
+from straybit.backends import clean_up_on_error
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.guardian import Guardian
+from straybit.chaos.errors import TargetError
+from straybit.targets.compose.copying.blocked import (
+    blocked_hosts,
+    describe_outside_addresses,
+    list_hosts,
+)
+from straybit.targets.compose.copying.filling import PidFile, list_pid_files
+from straybit.targets.compose.copying.project import Concessions, CopyProject
+from straybit.targets.compose.copying.seed import Seed
+from straybit.targets.compose.copying.settling import Settling
+from straybit.targets.compose.copying.ways_out import find_ways_out, with_borrowers
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.errors import StartError
+from straybit.waiting import waiting_for
+
+IN_PLACE = (
+    "To test your own containers instead, draft a suite with `straybit init --in-place`, "
+    "which has no `copy: true`."
+)
+
+
+class CopyStarter:
+    """Starts the copies of one seed. A later one has the concessions of the last.
+
+    Methods raise TargetError and BackendError.
+    """
+
+    def __init__(self, seed: Seed, say: Callable[[str], None], *, is_sealed: bool) -> None:
+        self.seed = seed
+        self._original = seed.original
+        self._services = seed.original.model["services"]
+        self._is_sealed = is_sealed
+        self._say = say
+        self._said: set[str] = set()
+        self._pid_files = set(list_pid_files(seed))
+        self._has_tried_empty = False
+        left_out = dict(self._find_ways_out()) if is_sealed else {}
+        self._concessions = Concessions(
+            left_out=with_borrowers(left_out, self._services), why_empty=seed.why_empty
+        )
+
+    def _find_ways_out(self) -> Iterator[tuple[str, str]]:
+        for name, service in self._services.items():
+            reasons = [*find_ways_out(service), self.seed.plan.ways_out.get(name)]
+            if reason := next(filter(None, reasons), ""):
+                yield name, f"{reason}, so it could get out of the copy"
+        for name in self._original.wanted:
+            if name not in self._services:
+                yield name, "the compose file does not have it"
+
+    def _say_once(self, line: str) -> None:
+        if line not in self._said:
+            self._said.add(line)
+            self._say(line)
+
+    def start(self, hints: Hints, guardian: Guardian) -> CopyProject:
+        """Return a copy that runs. The caller must close it."""
+        while True:
+            self._require_described(hints)
+            project = CopyProject(
+                self.seed, hints, guardian, concessions=self._concessions, is_sealed=self._is_sealed
+            )
+            with clean_up_on_error(project.close), waiting_for("the copy to start"):
+                project.create()
+                if self._try(project, hints):
+                    project.application.find_gaps = partial(self._describe_gaps, project)
+                    project.application.risks = list(self._describe_pid_files())
+                    for line in self._describe_gaps(project):
+                        self._say_once(line)
+                    return project
+            project.remove()
+
+    def _require_described(self, hints: Hints) -> None:
+        left_out = self._concessions.left_out
+        wanted = self._original.wanted
+        needed = wanted if all(name in left_out for name in wanted) else hints.described_services
+        for name in sorted(left_out.keys() & set(needed)):
+            raise TargetError(f"A copy cannot have {name}: {left_out[name]}. {IN_PLACE}")
+
+    # -- one attempt -------------------------------------------------------------------------------
+
+    def _try(self, project: CopyProject, hints: Hints) -> bool:
+        """Return whether it works. If not, choose the concessions for the next attempt."""
+        with_pid_files = {one.service for one in self._pid_files} - self._original.stores.keys()
+        settling = Settling(
+            project, must_run=self._must_run(project), with_pid_files=with_pid_files
+        )
+        failed = settling.start()
+        if not (failed or settling.error):
+            return True
+        application = project.application
+        explanations = [application.explain_failure(name, one.id) for name, one in failed.items()]
+        blocked = self._blocked_hosts(project)
+        concessions = self._concede(failed, blocked, project, needed=hints.described_services)
+        if concessions is None:
+            lines = [f"docker compose up failed: {settling.error}"] if settling.error else []
+            lines += [*explanations, *self._advise(blocked)]
+            raise StartError("\n".join(lines), settling.error)
+        for line in "\n".join(explanations).splitlines():
+            self._say(line)
+        self._concessions = concessions
+        return False
+
+    def _must_run(self, project: CopyProject) -> set[str]:
+        """Of an application that is down, any service without data may be a job."""
+        if self._original.running and self._is_sealed:
+            return set(map(service_of, self._original.running))
+        with_data = (one.part for one in self.seed.parts if one.is_data and one.size)
+        holders = {service for part in with_data for service in part.services}
+        return holders & self._original.stores.keys() if project.has_data else set()
+
+    def _concede(
+        self,
+        failed: Mapping[str, ContainerDetails],
+        blocked: Mapping[str, list[str]],
+        project: CopyProject,
+        *,
+        needed: Collection[str],
+    ) -> Concessions | None:
+        """Return the least that may let these containers work, or None if nothing can."""
+        now = self._concessions
+        services = set(map(service_of, failed))
+        if not (services and self._is_sealed):
+            return None
+        exited = {service_of(name) for name, one in failed.items() if _has_exited(one)}
+        stale = {one for one in self._pid_files if one.service in exited}
+        if project.has_data and not stale.issubset(now.pid_files):
+            return replace(now, pid_files=stale.union(now.pid_files))
+
+        now = replace(now, pid_files=[one for one in now.pid_files if one not in stale])
+        if callers := services.intersection(blocked):
+            reasons = {one: f"it fails without {list_hosts(blocked[one])}" for one in callers}
+            return None if callers & set(needed) else self._without(reasons, now)
+        if project.has_data and not self._has_tried_empty:
+            self._has_tried_empty = True
+            return replace(now, why_empty=f"{', '.join(sorted(services))} did not start with it")
+
+        # The data was not the cause.
+        now = replace(now, why_empty=self.seed.why_empty)
+        is_needed = not services.isdisjoint({*needed, *self._original.stores})
+        if is_needed or not self._original.running or self._list_left_out():
+            return None
+        return self._without(dict.fromkeys(services, "it does not start in a copy"), now)
+
+    def _without(self, reasons: Mapping[str, str], now: Concessions) -> Concessions:
+        return replace(now, left_out=with_borrowers({**now.left_out, **reasons}, self._services))
+
+    def _advise(self, blocked: Mapping[str, list[str]]) -> Iterator[str]:
+        yield from self._list_left_out()
+        yield from _describe_blocked(blocked)
+        if blocked or self._list_left_out() or self._original.running:
+            yield IN_PLACE
+
+    # -- what the copy lacks -----------------------------------------------------------------------
+
+    def _blocked_hosts(self, project: CopyProject) -> dict[str, list[str]]:
+        if project.gate is None or not (lookups := project.gate.lookups()):
+            return {}
+        return blocked_hosts(lookups, project.containers(), self._original.model)
+
+    def _list_left_out(self) -> list[str]:
+        left_out = self._concessions.left_out
+        names = [name for name in self._original.wanted if name in left_out]
+        return [f"{name} is left out of the copy: {left_out[name]}." for name in names]
+
+    def _describe_pid_files(self) -> Iterator[str]:
+        files: Collection[PidFile] = self._concessions.pid_files
+        for service in (
+            () if self._concessions.why_empty else sorted({one.service for one in files})
+        ):
+            paths = " and ".join(sorted(one.path for one in files if one.service == service))
+            yield (
+                f"After a crash, {service} stays down: it did not start in the copy until "
+                f"straybit removed the stale pid file {paths}."
+            )
+
+    def _describe_gaps(self, project: CopyProject) -> list[str]:
+        lines = [*self._list_left_out(), *self._describe_pid_files()]
+        if why := self._concessions.why_empty:
+            lines.append(f"Your data is not tested, and the copy has started empty: {why}.")
+        if self._is_sealed:
+            lines += _describe_blocked(self._blocked_hosts(project))
+            subnets = self._original.subnets.values()
+            lines += describe_outside_addresses(self._original.application.model, subnets)
+        return lines
+
+
+def _has_exited(container: ContainerDetails) -> bool:
+    return not container.state.running or container.restart_count > 0
+
+
+def _describe_blocked(blocked: Mapping[str, list[str]]) -> Iterator[str]:
+    for service, hosts in blocked.items():
+        yield (
+            f"{service} called {list_hosts(hosts)}, which the copy cannot reach. "
+            f"If it must, write `may_reach: [{hosts[0]}:PORT]` in x-straybit."
+        )

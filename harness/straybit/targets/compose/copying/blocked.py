@@ -1,0 +1,52 @@
+"""Name the outside hosts that a sealed copy has called in vain. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Network
+
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.targets.compose.copying.model import extra_hosts_of
+from straybit.targets.compose.description.links import Model, names_of, outside_hosts
+from straybit_faults.gate.protocol import Lookup
+
+MAX_NAMED = 5
+
+
+def blocked_hosts(
+    lookups: Iterable[Lookup], containers: Mapping[str, ContainerDetails], model: Model
+) -> dict[str, list[str]]:
+    """Return them by service. The name of a service is also asked for while that is down."""
+    own = {one.config.hostname for one in containers.values()}
+    own.update(one.name for one in containers.values())
+    for name, service in model["services"].items():
+        own.update(names_of(name, service))
+    own = {name.lower() for name in own} | {"localhost", ""}
+    outside = {host for one in model["services"].values() for host in extra_hosts_of(one)}
+    services = {one.name: service_of(name) for name, one in containers.items()}
+    hosts = defaultdict(list)
+    for lookup in lookups:
+        is_own = lookup.name in own or lookup.name.partition(".")[0] in own
+        is_called_outside = lookup.name in outside or lookup.name in outside_hosts(model)
+        if lookup.container in services and (is_called_outside or not is_own):
+            hosts[services[lookup.container]].append(lookup.name)
+    return {service: sorted(set(names)) for service, names in sorted(hosts.items())}
+
+
+def list_hosts(hosts: list[str]) -> str:
+    """Return the first few, for a sentence."""
+    more = f", and {len(hosts) - MAX_NAMED} more" if len(hosts) > MAX_NAMED else ""
+    return ", ".join(hosts[:MAX_NAMED]) + more
+
+
+def describe_outside_addresses(model: Model, subnets: Iterable[str]) -> Iterator[str]:
+    """Yield a sentence for each in a setting. A call to one fails before anybody can see it."""
+    networks = list(map(IPv4Network, subnets))
+    for host, setting in outside_hosts(model).items():
+        with suppress(ValueError):  # it is a name
+            address = IPv4Address(host)
+            if not (address.is_loopback or any(address in network for network in networks)):
+                yield f"{setting} {host}, which the copy cannot reach."

@@ -1,0 +1,132 @@
+"""Put the files of the seed into the volumes and the containers of a copy."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import closing
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.covers import CONFINEMENT
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.guardian import DockerCall, Guardian
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.backends.containers.users import user_ids
+from straybit.targets.compose.copying.mounts import Part
+from straybit.targets.compose.copying.seed import Seed, SeededPart
+from straybit.targets.compose.copying.sources import read_only, start_copy_agent
+from straybit.targets.compose.disks.agent import AGENT
+from straybit.targets.compose.disks.volumes import mounts_of
+from straybit_faults.disk import copy_protocol as protocol
+from straybit_faults.disk.protocol import SNAPSHOT
+
+
+class PidFile(NamedTuple):
+    """A file at `path` in the containers of a service."""
+
+    service: str
+    path: str
+
+
+def list_pid_files(seed: Seed) -> Iterator[PidFile]:
+    """Yield those in all layers and writable mounts."""
+    for name, traces in seed.layer_traces.items():
+        yield from (PidFile(service_of(name), path) for path in traces.pid_files)
+    for one in seed.parts:
+        for path in one.traces.pid_files:
+            yield from _as_seen(one.part, path)
+
+
+def _as_seen(part: Part, path: str) -> set[PidFile]:
+    return {PidFile(use.service, f"{use.point}/{path}") for use in part.uses if use.is_writable}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Filling:
+    """Methods raise EngineError. `subnets` has the new range of each old one."""
+
+    seed: Seed
+    guardian: Guardian
+    labels: Mapping[str, str]
+    subnets: Mapping[str, str]
+    omitted: Collection[PidFile]
+    has_data: bool
+
+    @property
+    def _parts(self) -> list[SeededPart]:
+        return [one for one in self.seed.parts if self.has_data or not one.is_data]
+
+    def fill_volumes(self, volumes: Mapping[str, str]) -> None:
+        """Fill the volumes that have these keys."""
+        self._fill({volumes[one.part.key]: one for one in self._parts if one.part.key in volumes})
+
+    def fill_containers(
+        self, containers: Mapping[str, ContainerDetails], added: Mapping[str, Collection[str]]
+    ) -> None:
+        """Fill anonymous volumes and layers. The files of a layer go into an `added` volume."""
+        if not self.has_data:
+            return
+        mounts = {name: mounts_of(container) for name, container in containers.items()}
+        anonymous = {}
+        for one in self._parts:
+            for use in one.part.uses:
+                volume = mounts.get(use.container, {}).get(use.point) or ""
+                if ANONYMOUS_NAME.fullmatch(volume):
+                    anonymous[volume] = one
+                    break
+        self._fill(anonymous)
+
+        for name in self.seed.layers.keys() & containers.keys():
+            service = service_of(name)
+            points = [one.destination for one in containers[name].mounts]
+            points += containers[name].host_config.tmpfs
+            hidden = [point for point in points if point not in added.get(service, ())]
+            self.seed.layers[name].give_to(
+                containers[name].id,
+                omitted=[*hidden, *(one.path for one in self.omitted if one.service == service)],
+                address_files=self.seed.layer_traces[name].address_files,
+                subnets=self.subnets,
+            )
+
+    def _fill(self, parts: Mapping[str, SeededPart]) -> None:
+        if not parts:
+            return
+        mounts = [f"--mount=src={self.seed.volume},dst={protocol.SEED},volume-nocopy,readonly"]
+        for volume, one in parts.items():
+            mounts.append(f"--mount=src={volume},dst={protocol.COPIES}/{one.name},volume-nocopy")
+        with closing(start_copy_agent(self.seed.image, mounts, self.labels)) as agent:
+            for one in parts.values():
+                paths = one.traces.pid_files
+                request = protocol.FillPart(
+                    name=one.name,
+                    omitted=tuple(path for path in paths if self._is_omitted(one.part, path)),
+                    address_files=one.traces.address_files,
+                    subnets=dict(self.subnets),
+                )
+                agent.do(request)
+
+    def _is_omitted(self, part: Part, path: str) -> bool:
+        return not _as_seen(part, path).isdisjoint(self.omitted)
+
+    def grant_access(
+        self, containers: Mapping[str, ContainerDetails], volumes: Mapping[str, str]
+    ) -> None:
+        """Let a service write to the copy of each folder if it could write to the original."""
+        engine = self.seed.original.application.engine
+        for part in self.seed.plan.parts.values():
+            for use in () if part.source.is_volume else part.uses:
+                container = containers.get(use.service)
+                if not (use.is_writable and container) or container.config.starts_as_root:
+                    continue
+                if ids := user_ids(engine, container):
+                    self._hand_over(part, volumes[part.key], ids)
+
+    def _hand_over(self, part: Part, volume: str, ids: tuple[str, str]) -> None:
+        options = [f"--label={key}={value}" for key, value in {AGENT: "", **self.labels}.items()]
+        options += [*CONFINEMENT, "--cap-add=SETUID", "--cap-add=SETGID"]
+        options.append(f"--mount=src={volume},dst={SNAPSHOT},volume-nocopy")
+        if part.source not in self.seed.missing:
+            options.append(read_only(part.source, "original"))
+        program = ["--entrypoint=python3", self.seed.image, "-Pm", "straybit_faults.disk.owners"]
+        self.guardian.do(DockerCall(("run", "--rm", *options, *program, *ids)))

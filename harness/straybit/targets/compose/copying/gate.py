@@ -1,0 +1,134 @@
+"""The networks of a sealed copy, and the containers at their border."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
+from functools import partial
+from ipaddress import IPv4Network
+
+from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.guardian import DockerCall, Guardian
+from straybit.chaos.errors import TargetError
+from straybit.targets.compose.containers.creation import connect
+from straybit.targets.compose.copying.model import Seal
+from straybit.targets.compose.description.reach import AllowedHost
+from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
+from straybit_faults.gate import protocol
+from straybit_faults.gate.protocol import Lookup
+
+_SEALED = ("--internal", "--ipv6=false", "--opt=com.docker.network.bridge.inhibit_ipv4=true")
+"""With the last option, the engine's host has no address in the network."""
+_CONFINEMENT = (
+    "--read-only",
+    "--log-driver=none",
+    "--security-opt=no-new-privileges",
+    "--cap-drop=ALL",
+    "--sysctl=net.ipv4.ip_forward=0",
+    "--sysctl=net.ipv4.ip_unprivileged_port_start=0",
+)
+_DYNAMIC_SHARE_BITS = 2
+"""Where services have fixed addresses, all other containers take theirs from the last quarter."""
+
+
+class Gate:
+    """Call `open` first. The guardian must remove the run that `labels` name.
+
+    Methods raise EngineError.
+    """
+
+    _agent: AgentProcess
+
+    def __init__(
+        self, engine: Engine, guardian: Guardian, *, image: str, labels: Mapping[str, str]
+    ) -> None:
+        self._engine = engine
+        self._guardian = guardian
+        self._image = image
+        self._labels = labels
+        self._networks: dict[str, str] = {}
+        self._lookups: list[Lookup] = []
+        self._agents = ExitStack()
+        self.id = ""
+
+    def open(self, keys: Sequence[str], *, fixed: Mapping[str, str]) -> Seal:
+        """Create a network for each key. Those in `fixed` get a range in place of that one."""
+        subnets = {}
+        for key in keys:
+            name = self._networks[key] = f"straybit-copy-{secrets.token_hex(4)}"
+            if key in fixed:
+                subnets[fixed[key]] = self._create_with_range(name, fixed[key])
+            else:
+                self._create(name, *_SEALED)
+        first, *others = self._networks.values()
+        # It must not ask the host's name server for the name of a caller that has gone.
+        self._agent = self._start_agent(first, "--dns=127.0.0.1")
+        self._agent.do(protocol.ServeNames())
+        self._connect(self._agent, others)
+        details = self._engine.inspect(self._agent.name, "the copy has no gate")
+        self.id = details.id
+        places = details.network_settings.networks
+        gates = {key: places[name].ipv4_address for key, name in self._networks.items()}
+        return Seal(networks=self._networks, gates=gates, subnets=subnets, labels=self._labels)
+
+    def _create(self, name: str, *options: str) -> None:
+        labels = [f"--label={key}={value}" for key, value in self._labels.items()]
+        self._guardian.do(DockerCall(("network", "create", *labels, *options, name)))
+
+    def _create_with_range(self, name: str, old: str) -> str:
+        """Keep the range if it is free. A fixed address needs one that was asked for by number."""
+        with suppress(EngineError):
+            self._create(name, *_SEALED, *_range_options(old))
+            return old
+        self._create(name, *_SEALED)
+        reply = self._engine.ask(lambda api: api.inspect_network(name), "the copy has no network")
+        subnet: str = reply["IPAM"]["Config"][0]["Subnet"]
+        self._guardian.do(DockerCall(("network", "rm", name)))
+        self._create(name, *_SEALED, *_range_options(subnet))
+        return subnet
+
+    def _start_agent(self, network: str, *options: str) -> AgentProcess:
+        program = ["--entrypoint=python3", self._image, "-P", "-m", "straybit_faults.gate.agent"]
+        words = [f"--network={network}", *_CONFINEMENT, *options, *program]
+        return self._agents.enter_context(closing(AgentProcess(words, self._labels)))
+
+    def _connect(self, agent: AgentProcess, networks: Collection[str], *aliases: str) -> None:
+        places = {network: {"Aliases": list(aliases)} for network in networks}
+        self._engine.ask(partial(connect, agent.name, places), "the copy has no gate")
+
+    def allow(self, hosts: Collection[AllowedHost], addresses: Mapping[str, str]) -> None:
+        """Lead each name to a relay. `addresses` are from `extra_hosts`. Raises TargetError."""
+        if not hosts:
+            return
+        outside = f"straybit-relays-{secrets.token_hex(4)}"
+        self._create(outside)
+        for host in hosts:
+            address = addresses.get(host.name)
+            options = [f"--add-host={host.name}:{address}"] if address else []
+            relay = self._start_agent(outside, *options)
+            try:
+                relay.do(protocol.Relay(host.name, host.ports))
+            except VolumeRefusedError as error:
+                raise TargetError(f"`may_reach` names {host.name}, but {error}.") from None
+            self._connect(relay, self._networks.values(), host.name)
+
+    def lookups(self) -> list[Lookup]:
+        """Return the names that the copy has asked for in vain, also after `close`."""
+        if self._agent.is_running:
+            with suppress(EngineError):
+                self._lookups = self._agent.ask(protocol.ListLookups(), list[Lookup])
+        return self._lookups
+
+    def is_listening(self, address: str, ports: Collection[int]) -> bool:
+        """Return whether a container accepts a connection on any of these ports."""
+        return self._agent.ask(protocol.Knock(address, tuple(ports)), bool)
+
+    def close(self) -> None:
+        """End the gate and the relays."""
+        self._agents.close()
+
+
+def _range_options(subnet: str) -> list[str]:
+    *_, dynamic = IPv4Network(subnet).subnets(prefixlen_diff=_DYNAMIC_SHARE_BITS)
+    return [f"--subnet={subnet}", f"--ip-range={dynamic}"]

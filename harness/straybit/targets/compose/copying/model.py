@@ -1,0 +1,217 @@
+"""The compose file of a copy. This module does no I/O.
+
+Like the model that compose prints, it has `$$` for a dollar sign.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from straybit.targets.compose.copying.mounts import MountPlan, Source, is_in_memory
+from straybit.targets.compose.description.links import Model
+from straybit.targets.compose.disks.volumes import point_around
+from straybit_faults.disk.traces import move_addresses
+
+BRIDGE = "straybit-bridge"
+"""The key of the network that stands in for the engine's default one."""
+
+_NEVER_COPIED = ("develop", "env_file", "pull_policy")
+_NOT_WHEN_SEALED = (
+    "annotations",
+    "container_name",
+    "dns",
+    "dns_opt",
+    "dns_search",
+    "external_links",
+    "extra_hosts",
+    "label_file",
+    "labels",
+    "ports",
+)
+_LOCAL_LOGS = ("json-file", "local", "none")
+_OF_THE_FILE = ("name", "services", "volumes", "networks", "configs", "secrets", "models")
+
+
+@dataclass(frozen=True, kw_only=True)
+class ServiceFacts:
+    """What the compose file does not say about a service."""
+
+    image: str
+    image_config: Mapping[str, Any] = field(default_factory=dict)
+    container_names: Collection[str] = ()
+    environment: Mapping[str, str] = field(default_factory=dict)
+    """That of its container, if it has one."""
+    defaults: Mapping[str, str] = field(default_factory=dict)
+    """The variables that keep it from calling its makers."""
+    added_volumes: Collection[str] = ()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Seal:
+    """The copy's `networks` and the address of the `gates`, by their keys in the compose file.
+
+    `subnets` has the new range of each old one, if the services depend on their addresses.
+    """
+
+    networks: Mapping[str, str]
+    gates: Mapping[str, str]
+    subnets: Mapping[str, str]
+    labels: Mapping[str, str]
+
+
+@dataclass(frozen=True, kw_only=True)
+class CopyModel:
+    """The copy has the services in `facts`, of which it starts the `wanted` ones.
+
+    `volumes` has the name of each new volume by its key, and `files` the path of each copied file.
+    """
+
+    original: Model
+    project: str
+    facts: Mapping[str, ServiceFacts]
+    wanted: Collection[str]
+    plan: MountPlan
+    volumes: Mapping[str, str]
+    files: Mapping[Source, str]
+    seal: Seal | None
+
+    def build(self) -> dict[str, Any]:
+        """Return the content of the file."""
+        services = {name: self._service(name) for name in self.facts}
+        model = {key: self.original[key] for key in _OF_THE_FILE if key in self.original}
+        model |= {"name": self.project, "services": services, "volumes": self._volumes(services)}
+        if self.seal is not None:
+            names = self.seal.networks
+            model["networks"] = {key: {"name": names[key], "external": True} for key in names}
+            model["configs"] = self._moved(model.get("configs") or {})
+        return model
+
+    def _moved(self, value: Model) -> dict[str, Any]:
+        subnets = self.seal.subnets if self.seal else {}
+        moved: dict[str, Any] = json.loads(move_addresses(json.dumps(value), subnets))
+        return moved
+
+    def _volumes(self, services: Mapping[str, Model]) -> dict[str, Any]:
+        declared = self.original.get("volumes") or {}
+        mounts = (mount for one in services.values() for mount in one.get("volumes") or ())
+        keys = {one["source"] for one in mounts if one["type"] == "volume" and one.get("source")}
+        volumes: dict[str, Any] = {}
+        for key in sorted(keys):
+            if key not in self.volumes:
+                volumes[key] = {"name": declared[key]["name"], "external": True}
+                continue
+            volumes[key] = {"name": self.volumes[key]}
+            if is_in_memory(declared.get(key, {})):
+                volumes[key]["driver_opts"] = declared[key]["driver_opts"]
+        return volumes
+
+    def _service(self, name: str) -> dict[str, Any]:
+        facts = self.facts[name]
+        old = self.original["services"][name]
+        service = {key: value for key, value in old.items() if key not in _NEVER_COPIED}
+        service["environment"] = _environment(old, facts)
+        if self.seal is not None:
+            service = self._sealed(self._moved(service), facts, self.seal)
+        service["image"] = facts.image
+        service["volumes"] = self._mounts(name)
+        if facts.container_names:
+            service.pop("build", None)
+            service.pop("scale", None)
+            service["pull_policy"] = "never"
+            replicas = len(facts.container_names)
+            service["deploy"] = {**(service.get("deploy") or {}), "replicas": replicas}
+        if name in self.wanted:
+            service.pop("profiles", None)
+        return _depending_only_on(self.wanted if name in self.wanted else self.facts, service)
+
+    def _mounts(self, name: str) -> list[dict[str, Any]]:
+        facts = self.facts[name]
+        mounts = self.plan.mounts_of(name, self.files)
+        of_image = facts.image_config.get("Volumes") or ()
+        points = [*(mount["target"] for mount in mounts), *of_image]
+        for point in facts.added_volumes:
+            if not point_around(point, points):
+                mounts.append({"type": "volume", "target": _escaped(point)})
+        return mounts
+
+    def _sealed(self, old: Model, facts: ServiceFacts, seal: Seal) -> dict[str, Any]:
+        service = {key: value for key, value in old.items() if key not in _NOT_WHEN_SEALED}
+        # A balancer or an updater of the user's would adopt a container with its labels.
+        of_image = dict.fromkeys(facts.image_config.get("Labels") or (), "")
+        service["labels"] = of_image | {key: _escaped(one) for key, one in seal.labels.items()}
+        if deploy := service.get("deploy"):
+            service["deploy"] = {key: value for key, value in deploy.items() if key != "labels"}
+        if (old.get("logging") or {}).get("driver") not in _LOCAL_LOGS:
+            service["logging"] = {"driver": "json-file"}  # another driver may send it elsewhere
+        if keys := networks_of(old):
+            service.pop("network_mode", None)
+            names = [*facts.container_names, *filter(None, [old.get("container_name")])]
+            places = old.get("networks") or {}
+            service["networks"] = {key: _place(places.get(key) or {}, names) for key in keys}
+            service["dns"] = [*filter(self._is_inside, old.get("dns") or ()), seal.gates[keys[0]]]
+            service["dns_search"] = old.get("dns_search") or ["."]
+            hosts = extra_hosts_of(old).items()
+            service["extra_hosts"] = [f"{one}={to}" for one, to in hosts if self._is_inside(to)]
+        return service
+
+    def _is_inside(self, address: str) -> bool:
+        """Return whether an address, which has been moved, is that of a service."""
+        return address in self._fixed_addresses() or address.startswith("127.")
+
+    def _fixed_addresses(self) -> Collection[str]:
+        return list(fixed_addresses(self._moved(self.original["services"])))
+
+
+def networks_of(service: Model) -> list[str]:
+    """Return the keys of the networks in which the copy of a service has an address."""
+    mode = service.get("network_mode") or ""
+    if mode == "none" or mode.startswith("service:"):
+        return []
+    return [BRIDGE] if mode else list(service.get("networks") or ["default"])
+
+
+def fixed_addresses(services: Mapping[str, Model]) -> Iterator[str]:
+    """Yield each `ipv4_address`."""
+    for service in services.values():
+        places = (service.get("networks") or {}).values()
+        yield from (one["ipv4_address"] for one in places if one and one.get("ipv4_address"))
+
+
+def extra_hosts_of(service: Model) -> dict[str, str]:
+    """Return the address of each name in `extra_hosts`. Versions of compose differ in its form."""
+    entries = service.get("extra_hosts") or ()
+    if isinstance(entries, Mapping):
+        return dict(entries)
+    pairs = (entry.partition("=" if "=" in entry else ":") for entry in entries)
+    return {name: address for name, _, address in pairs}
+
+
+def _place(old: Model, names: Collection[str]) -> dict[str, Any]:
+    """A service may be called by the name of its container, which the original keeps."""
+    place = {key: old[key] for key in ("ipv4_address", "mac_address", "priority") if key in old}
+    return place | {"aliases": list(dict.fromkeys([*(old.get("aliases") or ()), *names]))}
+
+
+def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
+    """A variable may have been set only for `docker compose up`."""
+    environment = {**facts.defaults, **(service.get("environment") or {})}
+    for name, value in environment.items():
+        if not value and facts.environment.get(name):
+            environment[name] = _escaped(facts.environment[name])
+    return environment
+
+
+def _depending_only_on(names: Collection[str], service: dict[str, Any]) -> dict[str, Any]:
+    """A job that has finished in the original does not run again, as after a crash."""
+    dependencies = service.get("depends_on") or {}
+    service["depends_on"] = {name: dependencies[name] for name in dependencies if name in names}
+    if links := service.get("links"):
+        service["links"] = [link for link in links if link.partition(":")[0] in names]
+    return service
+
+
+def _escaped(text: str) -> str:
+    return text.replace("$", "$$")

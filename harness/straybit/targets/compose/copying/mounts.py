@@ -1,0 +1,251 @@
+"""Which mounts a copy shares with the original, and which it gets anew. This module does no I/O.
+
+Whatever a service can write to is copied, and so is a folder inside or around that.
+Each becomes a volume. A folder inside another one is mounted there again, so both show the same.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import PurePath, PurePosixPath
+from typing import Any, NamedTuple
+
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.targets.compose.description.links import Model
+from straybit_faults.disk.copy_protocol import SourceFacts
+
+_IN_MEMORY = ("tmpfs", "ramfs")
+
+
+class Source(NamedTuple):
+    """What is behind a mount: a volume with its name, or else a path on the engine's host."""
+
+    name: str
+    is_volume: bool
+
+    def __str__(self) -> str:
+        return f"the volume {self.name}" if self.is_volume else _shown(self.name)
+
+    def is_inside(self, other: Source) -> bool:
+        """Return whether it is below another folder."""
+        are_paths = not (self.is_volume or other.is_volume)
+        return are_paths and PurePosixPath(other.name) in PurePosixPath(self.name).parents
+
+
+@dataclass(frozen=True, kw_only=True)
+class Use:
+    """A mount of a service. That of an anonymous volume belongs to one `container`."""
+
+    service: str
+    point: str
+    source: Source
+    is_writable: bool
+    key: str = ""
+    """The name of its volume in the compose file."""
+    container: str = ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Part:
+    """A source that is copied. `key` names its volume in the copy, unless that is anonymous."""
+
+    source: Source
+    key: str
+    uses: tuple[Use, ...]
+    is_file: bool
+    excluded: tuple[str, ...]
+    """The paths of the other parts inside it."""
+
+    def __str__(self) -> str:
+        first = self.uses[0]
+        return f"{first.point} in {first.container}" if first.container else str(self.source)
+
+    @property
+    def services(self) -> set[str]:
+        """The services that mount it."""
+        return {use.service for use in self.uses}
+
+
+def list_uses(model: Model, containers: Mapping[str, ContainerDetails]) -> list[Use]:
+    """Return all mounts that have files on a disk. `containers` show the anonymous volumes."""
+    uses = []
+    for name, service in model["services"].items():
+        for mount in service.get("volumes") or ():
+            if source := _source_of(mount, model):
+                key = mount["source"] if mount["type"] == "volume" else ""
+                is_writable = not mount.get("read_only")
+                point = _point_of(mount)
+                uses.append(
+                    Use(service=name, point=point, source=source, is_writable=is_writable, key=key)
+                )
+    declared = {use.source for use in uses}
+    for name, container in containers.items():
+        uses += [use for use in _anonymous_uses(name, container) if use.source not in declared]
+    return uses
+
+
+def _anonymous_uses(name: str, container: ContainerDetails) -> Iterator[Use]:
+    for mount in container.mounts:
+        if ANONYMOUS_NAME.fullmatch(mount.name):
+            yield Use(
+                service=name.partition("#")[0],
+                point=mount.destination.rstrip("/"),
+                source=Source(mount.name, is_volume=True),
+                is_writable=True,
+                container=name,
+            )
+
+
+def _source_of(mount: Model, model: Model) -> Source | None:
+    if mount["type"] == "bind":
+        return _path(mount["source"])
+    if mount["type"] != "volume" or not mount.get("source"):
+        return None
+    volume = model["volumes"][mount["source"]]
+    if is_in_memory(volume):
+        return None
+    options = volume.get("driver_opts") or {}
+    if {"bind", "rbind"}.intersection(options.get("o", "").split(",")) and "device" in options:
+        return _path(options["device"])
+    return Source(volume["name"], is_volume=True)
+
+
+def is_in_memory(volume: Model) -> bool:
+    """Return whether a volume of a compose file is a tmpfs."""
+    return (volume.get("driver_opts") or {}).get("type") in _IN_MEMORY
+
+
+def _path(as_printed: str) -> Source:
+    return Source(str(PurePosixPath(as_printed.replace("$$", "$"))), is_volume=False)
+
+
+def _point_of(mount: Model) -> str:
+    return str(mount["target"]).replace("$$", "$").rstrip("/")
+
+
+def _shown(path: str) -> str:
+    relative = os.path.relpath(path)
+    return path if relative.startswith(f"..{os.sep}..") else relative
+
+
+class MountPlan:
+    """`facts` has each source that exists. `stores` are services, and `folder` is the project's."""
+
+    def __init__(
+        self,
+        model: Model,
+        uses: Collection[Use],
+        facts: Mapping[Source, SourceFacts],
+        *,
+        stores: Collection[str],
+        folder: PurePath,
+    ) -> None:
+        self._model = model
+        self._facts = facts
+        self._stores = stores
+        self._folder = Source(folder.as_posix(), is_volume=False)
+        self._uses: dict[Source, list[Use]] = defaultdict(list)
+        for use in uses:
+            self._uses[use.source].append(use)
+        self.ways_out = {
+            use.service: f"it mounts {use.source.name}, which leads to the engine or its host"
+            for use in uses
+            if self._leads_out(use.source)
+        }
+        """A clause for each service that has such a mount."""
+        storing = [source for source in self._uses if not self._stores_nothing(source)]
+        self._written = [source for source in storing if self._is_written(source)]
+        copied = list(filter(self._is_copied, storing))
+        self.parts = {one: self._part_of(one, number, copied) for number, one in enumerate(copied)}
+        self.special_uses = [use for use in uses if self._stores_nothing(use.source)]
+        """The mounts of sockets and devices, which stay as they are."""
+
+    def _leads_out(self, source: Source) -> bool:
+        """A copy of a socket leads nowhere. In the project's own folder, one is only left over."""
+        facts = self._facts.get(source)
+        if facts is None or facts.is_harmless or source.is_volume:
+            return False
+        is_own = source == self._folder or source.is_inside(self._folder)
+        is_shared = not (is_own or self._is_written(source))
+        return facts.kind == "special" or (facts.has_socket and is_shared)
+
+    def _stores_nothing(self, source: Source) -> bool:
+        facts = self._facts.get(source)
+        return facts is not None and (facts.kind == "special" or self._leads_out(source))
+
+    def _is_written(self, source: Source) -> bool:
+        return any(use.is_writable for use in self._uses[source])
+
+    def _is_file(self, source: Source) -> bool:
+        return source in self._facts and self._facts[source].kind == "file"
+
+    def _is_copied(self, source: Source) -> bool:
+        """The engine would create a source that is missing."""
+        facts = self._facts.get(source)
+        if facts is None or facts.has_socket or source in self._written:
+            return True
+        overlaps = any(source.is_inside(one) or one.is_inside(source) for one in self._written)
+        return overlaps and not self._is_file(source)
+
+    def _part_of(self, source: Source, number: int, copied: Collection[Source]) -> Part:
+        uses = self._uses[source]
+        key = next((use.key for use in uses if use.key), f"straybit-mount-{number}")
+        inner = [one for one in copied if one.is_inside(source) and not self._is_file(one)]
+        return Part(
+            source=source,
+            key="" if uses[0].container else key,
+            uses=tuple(uses),
+            is_file=self._is_file(source),
+            excluded=tuple(_relative(one, source) for one in inner),
+        )
+
+    def mounts_of(self, name: str, files: Mapping[Source, str]) -> list[dict[str, Any]]:
+        """Return the `volumes` of a service. `files` has the path of each copied file."""
+        mounts = {}
+        inner: dict[str, dict[str, Any]] = {}
+        for mount in self._model["services"][name].get("volumes") or ():
+            source = _source_of(mount, self._model)
+            part = self.parts.get(source) if source else None
+            if part is None:
+                mounts[_point_of(mount)] = _as_shared(mount) if source else dict(mount)
+            else:
+                mounts[_point_of(mount)] = _on_part(mount, part, files)
+                inner |= {_point_of(one): one for one in self._inner_mounts(mount, part)}
+        return list((inner | mounts).values())
+
+    def _inner_mounts(self, mount: Model, outer: Part) -> Iterator[dict[str, Any]]:
+        for part in self.parts.values():
+            if part.source.is_inside(outer.source) and self._is_shown_in(part, outer):
+                below = _relative(part.source, outer.source).replace("$", "$$")
+                place = {"target": f"{mount['target'].rstrip('/')}/{below}", "type": "bind"}
+                yield _on_part({**place, "read_only": mount.get("read_only")}, part, {})
+
+    def _is_shown_in(self, part: Part, outer: Part) -> bool:
+        """The project's folder is mounted for its code. Sharing a store's disk would cost tests."""
+        is_project = outer.source == self._folder or self._folder.is_inside(outer.source)
+        is_of_store = any(use.is_writable and use.service in self._stores for use in part.uses)
+        return not part.is_file and part.source in self._facts and not (is_project and is_of_store)
+
+
+def _relative(inner: Source, outer: Source) -> str:
+    return str(PurePosixPath(inner.name).relative_to(outer.name))
+
+
+def _as_shared(mount: Model) -> dict[str, Any]:
+    """The engine fills an empty volume from the image, even if it is read-only."""
+    if mount["type"] == "volume":
+        return {**mount, "volume": {**(mount.get("volume") or {}), "nocopy": True}}
+    return dict(mount)
+
+
+def _on_part(mount: Model, part: Part, files: Mapping[Source, str]) -> dict[str, Any]:
+    """As with a bind mount, the image's own files at that place stay hidden."""
+    place = {"target": mount["target"], "read_only": bool(mount.get("read_only"))}
+    if part.is_file:
+        return {"type": "bind", "source": files[part.source], **place}
+    options = mount.get("volume") or {} if mount["type"] == "volume" else {"nocopy": True}
+    return {"type": "volume", "source": part.key, "volume": options, **place}

@@ -1,0 +1,303 @@
+"""One copy of an application: its networks, volumes, compose file and containers."""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from tempfile import mkdtemp
+
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import (
+    Action,
+    DockerCall,
+    FolderRemoval,
+    Guardian,
+    Removal,
+)
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.targets.compose.containers.application import PROJECT
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
+from straybit.targets.compose.containers.ownership import CreatedVolumes
+from straybit.targets.compose.copying.filling import Filling, PidFile
+from straybit.targets.compose.copying.gate import Gate
+from straybit.targets.compose.copying.identity import Identity, give_identities
+from straybit.targets.compose.copying.model import (
+    CopyModel,
+    Seal,
+    ServiceFacts,
+    extra_hosts_of,
+    fixed_addresses,
+    networks_of,
+)
+from straybit.targets.compose.copying.mounts import Source, is_in_memory
+from straybit.targets.compose.copying.seed import Seed
+from straybit.targets.compose.copying.separation import Belongings
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.reach import parse_hosts
+from straybit_faults.disk.copy_protocol import COPIED_FILE
+from straybit_faults.disk.traces import move_addresses
+
+_UNDO_KEY = "copy"
+_VOLUME_KEY = "com.docker.compose.volume"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Concessions:
+    """What a copy lacks, so that it can start. Each service that is `left_out` has the reason."""
+
+    left_out: Mapping[str, str] = field(default_factory=dict)
+    pid_files: Collection[PidFile] = ()
+    why_empty: str = ""
+
+
+class CopyProject:
+    """Call `create`, and `close` in any case. The guardian removes it. Raises EngineError."""
+
+    application: ApplicationCopy
+    _belongings: Belongings
+
+    def __init__(
+        self,
+        seed: Seed,
+        hints: Hints,
+        guardian: Guardian,
+        *,
+        concessions: Concessions,
+        is_sealed: bool,
+    ) -> None:
+        self._seed = seed
+        self._original = original = seed.original
+        self._engine = original.application.engine
+        self._hints = hints
+        self._guardian = guardian
+        self._concessions = concessions
+        self.has_data = seed.has_data and not concessions.why_empty
+        self._prefix = f"{original.application.project}-copy-{secrets.token_hex(3)}"
+        self._project = self._prefix if is_sealed else original.application.project
+        # `straybit sweep` goes by the alphabet, and must first remove the runs that use this one.
+        self._run = f"straybit-{self._project}-under-test"
+        self._labels = {RUN: self._run, OWNER: this_owner()}
+        self._services = {
+            name: service
+            for name, service in original.model["services"].items()
+            if name not in concessions.left_out
+        }
+        # Without data, the jobs that the original has finished must run again.
+        wanted = (
+            original.application.model["services"] if concessions.why_empty else original.wanted
+        )
+        self.wanted = [name for name in wanted if name in self._services]
+        self.gate = None
+        if is_sealed:
+            self.gate = Gate(self._engine, guardian, image=seed.image, labels=self._labels)
+        self._volumes: dict[str, str] = {}
+        self._files: dict[Source, str] = {}
+        self._anonymous: set[str] = set()
+        self._file = Path(mkdtemp(prefix="straybit-copy-"), "compose.json")
+        guardian.set_undo(_UNDO_KEY, self._removal())
+
+    def create(self) -> None:
+        """Create all of it, and start nothing."""
+        earlier_volumes = set(list_volumes(self._engine))
+        seal = self._seal()
+        self._create_volumes()
+        filling = Filling(
+            seed=self._seed,
+            guardian=self._guardian,
+            labels=self._labels,
+            subnets=seal.subnets if seal else {},
+            omitted=self._concessions.pid_files,
+            has_data=self.has_data,
+        )
+        filling.fill_volumes(self._volumes)
+        self._belongings = Belongings(
+            volumes=self._volumes.values(),
+            paths=self._files.values(),
+            special_points=self._special_points(),
+            earlier_volumes=earlier_volumes,
+            networks=seal.networks.values() if seal else None,
+        )
+        self._write_file(seal)
+        self._guardian.set_undo(_UNDO_KEY, self._removal())
+
+        self._guardian.do(self.application.compose("create", *self.wanted))
+        if seal and self.has_data:
+            give_identities(self.application, self._guardian, dict(self._identities(seal)))
+        containers = self.containers()
+        self._note_anonymous_volumes()
+        for container in containers.values():
+            self.application.require_separation(container.id)
+        filling.fill_containers(containers, self._hints.add_volumes)
+        filling.grant_access(containers, self._volumes)
+
+    def start(self, services: Collection[str]) -> None:
+        """Start services as `docker compose up` does."""
+        self._guardian.do(self.application.compose("up", "--detach", "--no-recreate", *services))
+
+    def containers(self) -> dict[str, ContainerDetails]:
+        """Return its containers as they are now."""
+        summaries = self.application.by_name()
+        details = {name: self.application.inspect(one.id) for name, one in summaries.items()}
+        return {name: one for name, one in details.items() if one is not None}
+
+    # -- networks ----------------------------------------------------------------------------------
+
+    def _seal(self) -> Seal | None:
+        if self.gate is None:
+            return None
+        keys = {key for service in self._services.values() for key in networks_of(service)}
+        fixed = self._original.subnets if self._depends_on_addresses() else {}
+        seal = self.gate.open(sorted(keys) or ["default"], fixed=fixed)
+        addresses: dict[str, str] = {}
+        for service in self._services.values():
+            addresses |= extra_hosts_of(service)
+        self.gate.allow(parse_hosts(self._hints.may_reach), addresses)
+        return seal
+
+    def _depends_on_addresses(self) -> bool:
+        seed = self._seed
+        traces = [*seed.layer_traces.values(), *(one.traces for one in seed.parts)]
+        are_in_files = self.has_data and any(one.address_files for one in traces)
+        return are_in_files or any(fixed_addresses(self._services))
+
+    def _identities(self, seal: Seal) -> Iterator[tuple[str, Identity]]:
+        for name, container in self._original.containers.items():
+            host_name = container.config.hostname
+            addresses = {
+                seal.networks[key]: move_addresses(address, seal.subnets)
+                for key, address in self._original.addresses_of(name).items()
+                if key in seal.networks and seal.subnets
+            }
+            identity = Identity(host_name if container.id.startswith(host_name) else "", addresses)
+            if identity != Identity():
+                yield name, identity
+
+    # -- volumes and the file ----------------------------------------------------------------------
+
+    def _create_volumes(self) -> None:
+        parts = [part for part in self._seed.plan.parts.values() if part.key]
+        declared = self._original.model.get("volumes") or {}
+        in_memory = {key: one["driver_opts"] for key, one in declared.items() if is_in_memory(one)}
+        for key in [*(part.key for part in parts), *in_memory]:
+            name = self._volumes[key] = f"{self._prefix}_{key}"
+            labels = {**self._labels, PROJECT: self._project, _VOLUME_KEY: key}
+            options = [f"--label={label}={value}" for label, value in labels.items()]
+            options += [f"--opt={one}={value}" for one, value in in_memory.get(key, {}).items()]
+            self._guardian.do(DockerCall(("volume", "create", *options, name)))
+        volumes = list_volumes(self._engine)
+        for part in parts:
+            if part.is_file:
+                folder = volumes[self._volumes[part.key]]["Mountpoint"]
+                self._files[part.source] = f"{folder}/{COPIED_FILE}"
+
+    def _special_points(self) -> set[str]:
+        """A sealed copy has no service with a socket or a device that leads anywhere."""
+        uses = self._seed.plan.special_uses
+        return {use.point for use in uses if use.service in self._services}
+
+    def _write_file(self, seal: Seal | None) -> None:
+        model = CopyModel(
+            original=self._original.model,
+            project=self._project,
+            facts={name: self._facts_of(name) for name in self._services},
+            wanted=self.wanted,
+            plan=self._seed.plan,
+            volumes=self._volumes,
+            files=self._files,
+            seal=seal,
+        ).build()
+        self._file.write_text(json.dumps(model, indent=2))
+        self.application = ApplicationCopy(
+            self._original.application,
+            self._file,
+            model,
+            ports={name: one.get("ports") or [] for name, one in self._services.items()},
+            gate=self.gate.id if self.gate else "",
+            find_breaches=self._belongings.find_breaches,
+        )
+        self.application.left_out = self._concessions.left_out
+        self.application.originals = self._original.running if self.has_data else {}
+
+    def _facts_of(self, service: str) -> ServiceFacts:
+        original = self._original
+        replicas = [original.containers[name] for name in original.replicas_of(service)]
+        store = original.stores.get(service)
+        return ServiceFacts(
+            image=original.images[service],
+            image_config=original.image_configs[service],
+            container_names=[container.name for container in replicas],
+            environment=replicas[0].config.environment if replicas else {},
+            defaults=store.offline if store else {},
+            added_volumes=self._hints.add_volumes.get(service, ()),
+        )
+
+    def created_volumes(self) -> CreatedVolumes:
+        """Return what the faults of disks may use."""
+        listed = self._hints.copy_mounts
+        with_data, others = set[str](), set[str]()
+        for part in self._seed.plan.parts.values():
+            if part.is_file or any(use.key or use.container for use in part.uses):
+                continue
+            is_listed = any(use.point in listed.get(use.service, ()) for use in part.uses)
+            (with_data if is_listed else others).add(self._volumes[part.key])
+        names = frozenset([*self._volumes.values(), *self._anonymous])
+        return CreatedVolumes(
+            names=names,
+            temporary=names,
+            temporary_services=frozenset(map(service_of, self._services)),
+            are_temporary=True,
+            copies=Copies(
+                data=frozenset(with_data),
+                others=frozenset(others),
+                files=frozenset(self._files.values()),
+            ),
+        )
+
+    # -- the end -----------------------------------------------------------------------------------
+
+    def _note_anonymous_volumes(self) -> None:
+        """A container that is replaced leaves them behind."""
+        mounted = (name for summary in self.application.members() for name in summary.volumes)
+        new = set(filter(ANONYMOUS_NAME.fullmatch, mounted))
+        self._anonymous |= new.difference(self._belongings.earlier_volumes)
+        self._guardian.set_undo(_UNDO_KEY, self._removal())
+
+    def _removal(self) -> list[Action]:
+        actions: list[Action] = []
+        if self.gate is None and self._file.exists():
+            actions.append(self.application.compose("down", "--timeout=0"))
+        actions.append(Removal(self._run))
+        if self._anonymous:
+            actions.append(DockerCall(("volume", "rm", "--force", *self._anonymous), may_fail=True))
+        return [*actions, FolderRemoval(str(self._file.parent))]
+
+    def close(self) -> None:
+        """Remove the containers now, so that nothing has to stop them gently; or keep them."""
+        if self.gate is None:
+            return
+        self.gate.close()
+        if not self._file.exists():
+            return
+        if self.application.is_kept:
+            self._guardian.do(FolderRemoval(str(self._file.parent)))
+            self._guardian.abandon()
+            return
+        with suppress(EngineError):  # the guardian reports an engine that is gone
+            self._note_anonymous_volumes()
+            if ids := [summary.id for summary in self.application.members()]:
+                self._guardian.do(DockerCall(("rm", "--force", *ids), may_fail=True))
+
+    def remove(self) -> None:
+        """Remove all of it now."""
+        self.close()
+        for action in self._removal():
+            self._guardian.do(action)
+        self._guardian.set_undo(_UNDO_KEY, [])

@@ -1,0 +1,60 @@
+"""Verify that a container of a copy has nothing of the original. This module does no I/O.
+
+It goes by what the engine says about the container, and accepts only what it knows to be safe.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.targets.compose.copying.ways_out import dangerous_capabilities
+
+_NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Belongings:
+    """The names of the copy's own `volumes` and `networks`, and the paths that it may write to.
+
+    `earlier_volumes` existed before it. Without `networks`, it is not sealed.
+    """
+
+    volumes: Collection[str]
+    paths: Collection[str]
+    special_points: Collection[str]
+    """Where something is mounted that stores nothing, such as /dev/null."""
+    earlier_volumes: Collection[str]
+    networks: Collection[str] | None
+
+    def find_breaches(self, container: Mapping[str, Any], ids: Collection[str]) -> Iterator[str]:
+        """Yield a clause for each. `ids` are those of the copy's containers."""
+        for mount in container["Mounts"]:
+            if mount["RW"] and not self._is_own(mount):
+                yield f"it can write to {mount.get('Name') or mount['Source']}"
+        if self.networks is None:
+            return
+        for network in container["NetworkSettings"]["Networks"] or ():
+            if network not in (*self.networks, "none"):
+                yield f"it is in the network {network}"
+        config = container["HostConfig"]
+        for key in _NAMESPACES:
+            kind, _, id = (config.get(key) or "").partition(":")
+            if kind == "host" or (kind == "container" and id not in ids):
+                yield "it shares a namespace with the host or another container"
+        if config.get("PortBindings") or config.get("PublishAllPorts"):
+            yield "it publishes a port"
+        is_privileged = config.get("Privileged") or config.get("Devices")
+        if is_privileged or dangerous_capabilities(config.get("CapAdd") or ()):
+            yield "it has privileges on the host"
+
+    def _is_own(self, mount: Mapping[str, Any]) -> bool:
+        if mount["Type"] == "tmpfs":
+            return True
+        if mount["Type"] != "volume":
+            return mount["Source"] in self.paths or mount["Destination"] in self.special_points
+        name = mount["Name"]
+        is_new_and_anonymous = ANONYMOUS_NAME.fullmatch(name) and name not in self.earlier_volumes
+        return name in self.volumes or bool(is_new_and_anonymous)

@@ -1,0 +1,63 @@
+"""The container that reads the original's volumes and folders, and fills the seed."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+
+from straybit.backends import clean_up_on_error
+from straybit.backends.containers.covers import CONFINEMENT
+from straybit.backends.containers.engine import Engine, EngineError
+from straybit.targets.compose.containers.engine_volumes import list_volumes
+from straybit.targets.compose.copying.mounts import Source
+from straybit.targets.compose.disks.agent import AgentProcess, read_only_folder
+from straybit_faults.disk import copy_protocol as protocol
+from straybit_faults.disk.protocol import VOLUMES
+
+_MISSING = "source path does not exist: "
+
+
+def start_copy_agent(image: str, mounts: Iterable[str], labels: Mapping[str, str]) -> AgentProcess:
+    """Start the agent with these options of `docker run`."""
+    program = ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.copy_agent"]
+    return AgentProcess([*CONFINEMENT, *mounts, *program], labels)
+
+
+def read_only(source: Source, name: str) -> str:
+    """Return the option that mounts a source as an entry of `VOLUMES`."""
+    if source.is_volume:
+        return f"--mount=src={source.name},dst={VOLUMES}/{name},volume-nocopy,readonly"
+    return read_only_folder(source.name, name)
+
+
+def existing_volumes(engine: Engine, sources: Collection[Source]) -> list[Source]:
+    """Leave out the volumes that do not exist. The engine would create them for a mount."""
+    volumes = list_volumes(engine)
+    return [source for source in sources if not source.is_volume or source.name in volumes]
+
+
+def open_sources(
+    sources: Collection[Source], *, seed: str, image: str, labels: Mapping[str, str]
+) -> tuple[AgentProcess, dict[Source, str]]:
+    """Return an agent, and its name for each source that exists. Raises EngineError."""
+    names = {source: str(number) for number, source in enumerate(sources)}
+    while True:
+        mounts = [read_only(source, name) for source, name in names.items()]
+        mounts.append(f"--mount=src={seed},dst={protocol.SEED},volume-nocopy")
+        agent = start_copy_agent(image, mounts, labels)
+        try:
+            with clean_up_on_error(agent.close):
+                agent.do(protocol.MeasureRoom())
+        except EngineError as error:
+            del names[_missing_in(error, names)]
+        else:
+            return agent, names
+
+
+def _missing_in(error: EngineError, sources: Collection[Source]) -> Source:
+    """Only the engine knows which paths its host has. Docker Desktop gives them a prefix."""
+    path = str(error).partition(_MISSING)[2]
+    endings = (path, path.removesuffix("."))
+    named = [one for one in sources if any(ending.endswith(one.name) for ending in endings)]
+    if not named:
+        raise error
+    return max(named, key=lambda source: len(source.name))

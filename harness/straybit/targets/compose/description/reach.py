@@ -1,0 +1,49 @@
+"""Parse `may_reach` in x-straybit. This module does no I/O."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from straybit.targets.compose.description.errors import DescriptionError, shown
+
+EXAMPLE = "[api.example.com:443]"
+DEFAULT_PORTS = (80, 443)
+
+_ENTRY = re.compile(r"([\w-]+(?:\.[\w-]+)*)(?::(\d{1,5}))?", re.ASCII)
+_ADDRESS = re.compile(r"[\d.]+")
+
+
+class AllowedHost(NamedTuple):
+    """A host outside a copy, and the TCP ports to which the copy may connect."""
+
+    name: str
+    ports: tuple[int, ...]
+
+
+def parse_hosts(entries: Iterable[str]) -> list[AllowedHost]:
+    """Return each host once. Raises DescriptionError."""
+    ports: dict[str, set[int]] = defaultdict(set)
+    for entry in entries:
+        match = _ENTRY.fullmatch(entry.strip().lower())
+        if match is None or not 0 < int(match[2] or 1) < 2**16:
+            message = f"may_reach: write {shown(entry)!r} as a name and a port, as in {EXAMPLE}."
+            raise DescriptionError(message, ["may_reach", entry])
+        if _ADDRESS.fullmatch(match[1]):
+            raise DescriptionError(
+                f"may_reach: a copy reaches hosts only by name. Give {match[1]} one with "
+                "`extra_hosts`, and use that in the service's settings.",
+                ["may_reach", entry],
+            )
+        ports[match[1]].update([int(match[2])] if match[2] else DEFAULT_PORTS)
+    return [AllowedHost(name, tuple(sorted(own))) for name, own in ports.items()]
+
+
+def describe_reach(entries: Iterable[str]) -> str:
+    """Return the warning for a copy that has these entries."""
+    return (
+        f"The copy may reach {', '.join(entries)}, with your real credentials. "
+        "What it does there is real, and is not undone."
+    )

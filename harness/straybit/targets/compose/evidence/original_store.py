@@ -1,0 +1,104 @@
+"""Ask the original of a store for the data that it has only in memory. This only reads.
+
+A copy is what a crash would leave. It lacks a transient queue, and its unlogged tables are empty,
+so no trial on it could lose them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.backends.containers.reach import has_bridge_here
+from straybit.backends.containers.route import HOST
+from straybit.backends.containers.tunnel import open_tunnel
+from straybit.stores.catalog import driver_for
+from straybit.stores.driver import Driver
+from straybit.stores.node import StoreNode, StoreRun
+from straybit.stores.own_data.contents import DatasetReader
+from straybit.stores.own_data.watch import READ_TIMEOUT_S, VolatileData, read_volatile
+from straybit.stores.survey import survey_store
+from straybit.targets.compose.containers.image import proxy_image
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.network.node_names import container_of
+
+_Route = Callable[[str, int], tuple[str, int]]
+
+
+def read_original(
+    name: str, copies: Sequence[StoreNode[Any]], services: ComposeServices
+) -> VolatileData:
+    """Return what the originals of some nodes hold, if those are running. Raises EngineError."""
+    originals = services.copy.originals if services.copy else {}
+    driver = driver_for(copies[0].settings.kind)
+    present = [node for node in copies if container_of(node.name) in originals]
+    if not (present and issubclass(driver, DatasetReader)):
+        return VolatileData()
+    if copies[0].settings.host:
+        return VolatileData(why_unread="it only trusts clients in its own container")
+
+    with _open_route(services) as route:
+        run: StoreRun[Any] = StoreRun()
+        nodes = {node.name: _as_original(node, originals, route, run) for node in present}
+        run.nodes = list(nodes.values())
+
+        def connect(node: str, timeout_s: float = READ_TIMEOUT_S) -> Driver[Any, Any]:
+            return driver(nodes[node], timeout_s)
+
+        survey = survey_store(name, run.nodes, lambda node: closing(connect(node)))
+        return read_volatile(survey, connect)
+
+
+@contextmanager
+def _open_route(services: ComposeServices) -> Iterator[_Route]:
+    """Its containers are reached from the engine's host. No container joins their namespaces."""
+    engine = services.application.engine
+    if has_bridge_here(engine):
+        yield lambda address, port: (address, port)
+        return
+    with closing(open_tunnel(proxy_image(engine, lambda _: None))) as tunnel:
+        yield lambda address, port: (HOST, tunnel.open_to(address, port))
+
+
+def _as_original(
+    copy: StoreNode[Any],
+    originals: Mapping[str, ContainerDetails],
+    route: _Route,
+    run: StoreRun[Any],
+) -> StoreNode[Any]:
+    container = originals[container_of(copy.name)]
+    service = container_of(copy.name).partition("#")[0]
+    owner_id = container.host_config.network_mode.removeprefix("container:")
+    owner = next((one for one in originals.values() if one.id == owner_id), container)
+    places = owner.network_settings.networks.values()
+    addresses = [place.ipv4_address for place in places if place.ipv4_address]
+
+    def address_of(port: int) -> tuple[str, int]:
+        if not addresses:
+            raise ConnectionError(f"{container.name} has no IPv4 address")
+        return route(addresses[0], port)
+
+    hosts = {service, container.name, container.config.hostname, *addresses}
+    hosts.update(*(place.aliases for place in places))
+    return replace(
+        copy,
+        run=run,
+        address=partial(address_of, copy.settings.port_of(service)),
+        address_of=address_of,
+        incarnation=int,
+        hosts=lambda: hosts,
+        execute=partial(_execute, container.id),
+    )
+
+
+def _execute(id: str, command: str, timeout_s: float) -> str:
+    """RabbitMQ tells its queues only to its own command-line tools."""
+    try:
+        return ask_docker(["exec", id, "sh", "-c", command], budget_s=timeout_s)
+    except EngineError as error:
+        raise OSError(error.reason or str(error)) from None
