@@ -62,16 +62,16 @@ def with_images(text):
     return text
 
 
-def draft_suite(project, store, *, is_running):
-    """The only edits are the permission for volumes that exist already, and Garage's keys."""
+def draft_suite(project, store, *, is_running, in_place=False):
+    """The only edits are Garage's keys, and in place the permission for existing volumes."""
     text = prepare(project, store)
     project.compose_file.write_text(text)
     if is_running:
         project.start(text)
-    output = project.init()
+    output = project.init(in_place=in_place)
     assert "COMMAND" not in output
     assert PASSWORD not in output + project.description.read_text()
-    if is_running:
+    if is_running and in_place:
         project.edit("# may_restore", "may_restore")
     if store == "garage":
         project.edit("KEY", re.search(r"&key (\w+)", text)[1])

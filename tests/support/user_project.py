@@ -40,9 +40,9 @@ class Project:
         self.compose_file.write_text(text)
         self.run("docker compose up --detach")
 
-    def init(self):
+    def init(self, *, in_place=False):
         before = self.compose_file.read_bytes()
-        output = self.run("straybit init --file compose.yaml")
+        output = self.run(f"straybit init --file compose.yaml {'--in-place' if in_place else ''}")
         assert self.compose_file.read_bytes() == before
         return output
 

@@ -4,10 +4,15 @@ The verdict stands by then, and the fixture has not yet repaired or restored any
 """
 
 import json
+import os
+import re
 import socket
 import time
 
 import pytest
+
+_LEADING = re.compile(r"COMPOSE_PROJECT_NAME|STRAYBIT_\w+_\d+$")
+"""The variables that lead to the copy."""
 
 
 def pytest_addoption(parser):
@@ -21,6 +26,7 @@ def pytest_runtest_call(item):
         return (yield)
     finally:
         call = {"test": item.name, "began": began, "ended": time.time()}
+        call["variables"] = {name: os.environ[name] for name in os.environ if _LEADING.match(name)}
         address = "127.0.0.1", item.config.getoption("witness_port")
         with socket.create_connection(address) as witness:
             witness.sendall(json.dumps(call).encode() + b"\n")

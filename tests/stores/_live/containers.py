@@ -6,7 +6,7 @@ import subprocess
 import tarfile
 from collections import Counter
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from tempfile import TemporaryFile
 
@@ -27,10 +27,14 @@ def _docker(*words):
 
 @dataclass(frozen=True)
 class Container:
-    """The running container of a service. Each method raises NoAnswer."""
+    """The running container of a service. Each method raises NoAnswer.
+
+    A copy publishes no port, but has `variables` with addresses.
+    """
 
     project: str
     service: str
+    variables: dict[str, str] = field(default_factory=dict)
 
     def _id(self):
         labels = [f"{PROJECT}={self.project}", f"{SERVICE}={self.service}"]
@@ -51,7 +55,10 @@ class Container:
 
     def published(self, port):
         """Return the address on this machine of one of its ports."""
-        return _docker("port", self._id(), str(port)).decode().split()[0]
+        name = f"STRAYBIT_{self.service}_{port}".upper().replace("-", "_")
+        return (
+            self.variables.get(name) or _docker("port", self._id(), str(port)).decode().split()[0]
+        )
 
     def files(self, folder, pattern):
         """Yield the content of each file below a folder whose path matches a pattern."""
@@ -70,12 +77,13 @@ class Exit:
     at: float
     code: int
     was_signalled: bool
+    project: str = ""
 
 
 @contextmanager
-def recording_exits(project):
-    """Yield a list that has all exits in the project once the block has ended."""
-    filters = [f"label={PROJECT}={project}", "event=start", "event=kill", "event=die"]
+def recording_exits():
+    """Yield a list that has all exits in compose projects once the block has ended."""
+    filters = [f"label={SERVICE}", "event=start", "event=kill", "event=die"]
     command = ["docker", "events", "--format={{json .}}", *(f"--filter={one}" for one in filters)]
     exits = []
     with TemporaryFile() as file, subprocess.Popen(command, stdout=file) as listener:
@@ -101,4 +109,6 @@ def exits_in(events):
             case "die":
                 at = event["timeNano"] / 1e9
                 code = int(attributes["exitCode"])
-                yield Exit(attributes[SERVICE], at, code, was_signalled=signals[container] > 0)
+                was_signalled = signals[container] > 0
+                project = attributes.get(PROJECT, "")
+                yield Exit(attributes[SERVICE], at, code, was_signalled, project)

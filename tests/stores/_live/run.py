@@ -97,17 +97,21 @@ def _run_with_witness(project, report, witness, names):
     calls = []
 
     def testify(call):
-        calls.append((call, witness.testify(project.name)))
+        variables = call["variables"]
+        copy = variables["COMPOSE_PROJECT_NAME"]
+        assert copy != project.name
+        calls.append((call, witness.testify(copy, variables)))
 
     tests = [f"{project.tests.relative_to(project.folder)}::{name}" for name in names]
-    with _listening(testify) as port, recording_exits(project.name) as exits:
+    with _listening(testify) as port, recording_exits() as exits:
         plugin = ["-p", "tests.stores._live.call_the_witness", f"--witness-port={port}"]
         command = f"{PYTEST} {shlex.join([*plugin, *tests])}"
         output, verdicts = run_suite(project, report, command=command, has_data=not witness.state)
 
     observations = {}
     for call, testimony in calls:
-        own_exits = [one for one in exits if call["began"] <= one.at <= call["ended"]]
+        of_copy = (one for one in exits if one.project == call["variables"]["COMPOSE_PROJECT_NAME"])
+        own_exits = [one for one in of_copy if call["began"] <= one.at <= call["ended"]]
         observations[call["test"]] = testimony, own_exits
     return output, verdicts, observations
 

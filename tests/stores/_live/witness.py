@@ -96,12 +96,12 @@ class Witness:
         state = {name: digest(value) for name, value in self.state.items()}
         return state | acknowledged_in(history, self.store)
 
-    def testify(self, project):
-        """Read every node of a compose project."""
+    def testify(self, project, variables=()):
+        """Read every node of a compose project. For `variables`, see `Container`."""
         copies, errors = {}, {}
         for node in self.nodes:
             try:
-                values = self.read(Container(project, node))
+                values = self.read(Container(project, node, dict(variables)))
             except NoAnswer as error:
                 errors[node] = str(error)
                 continue

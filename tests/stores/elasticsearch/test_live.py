@@ -28,7 +28,6 @@ def test_one_node(project):
     node = Container(project.name, "search")
     node.run(*CURL, *PATIENTLY, f"{URL}/_cluster/health")
     project.init()
-    project.edit("# may_restore", "may_restore")
     slow_down(project)
 
     run_live(project, "elasticsearch/defaults", witness, {KILL: PASSES})

@@ -18,7 +18,7 @@ pytestmark = LIVE
 
 
 def test_replicas(project):
-    """The draft needs no edit. A replica stores a changed write, which stays as evidence."""
+    """The draft needs no edit. A replica stores a changed write."""
     read = reader("redis-cli", "--no-auth-warning", "-a", PASSWORD)
     witness = Witness(read, ["primary", "replica-1", "replica-2"])
     draft_suite(project, "redis", is_running=True)
@@ -26,7 +26,6 @@ def test_replicas(project):
     output = run_live(project, "redis/replicas", witness, {KILL: PASSES, WRITE: STORES_WRONG_DATA})
 
     assert "tls-replication yes" in output
-    assert "is left, because a test has failed" in output
 
 
 def test_sentinel(project):

@@ -51,6 +51,8 @@ class Contents:
     """The position of a log, which never moves back."""
     is_volatile: bool = False
     """Whether it certainly loses items when its `lifetime` ends."""
+    survives_clean_stop: bool = False
+    """Whether only a crash empties it."""
     lifetime: Hashable = None
     """A value that changes then. By default, a lifetime ends with each exit of the node."""
     other_writer: str = ""

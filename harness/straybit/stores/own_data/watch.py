@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing
-from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
@@ -18,6 +17,7 @@ from straybit.stores.driver import ServerError
 from straybit.stores.node import StoreRun
 from straybit.stores.own_data.comparison import Comparison, Reading
 from straybit.stores.own_data.contents import DatasetReader, MissingDatasetError, Sample
+from straybit.stores.own_data.volatile import Outage, VolatileData, would_be_lost
 from straybit.stores.surveyor import MAX_DATASETS
 
 MAX_ITEMS = 5_000
@@ -35,14 +35,6 @@ REST_S = 0.5
 """How long the data is watched for a client that nothing else reveals."""
 
 
-@dataclass(frozen=True)
-class VolatileData:
-    """The datasets that a crash empties, as another instance of a store has them."""
-
-    readings: Sequence[tuple[Dataset, Reading]] = ()
-    why_unread: str = ""
-
-
 def read_volatile(survey: StoreSurvey, connect: Connect) -> VolatileData:
     """Read a few items of each such dataset in a survey."""
     datasets = [dataset for dataset in survey.datasets if dataset.volatility]
@@ -55,7 +47,7 @@ class OwnDataWatch:
     """Reads the datasets of a survey at once. See `DataWatch`.
 
     `find_writer` returns who else can write to the store, or an empty string.
-    A copy has lost the `inherited` data already. That counts once each holder `has_crashed`.
+    A copy has lost the `inherited` data already. That counts if a trial would have lost it.
     """
 
     def __init__(
@@ -68,10 +60,10 @@ class OwnDataWatch:
         find_writer: Callable[[], str],
         away: Collection[str] = (),
         inherited: Sequence[tuple[Dataset, Reading]] = (),
-        has_crashed: Callable[[str], bool] = lambda _: False,
+        last_outage: Callable[[str], Outage | None] = lambda _: None,
     ) -> None:
         self._inherited = inherited
-        self._has_crashed = has_crashed
+        self._last_outage = last_outage
         self._survey = survey
         self._run = run
         self._connect = connect
@@ -157,7 +149,7 @@ class OwnDataWatch:
                     continue
                 reading = readers.read(dataset, sample) if comparison.before.holders else Reading()
                 self._changes[dataset.name] = comparison.add(reading, restarted=restarted)
-            self._compare_inherited(readers, list(filter(self._has_crashed, restarted)))
+            self._compare_inherited(readers, restarted)
         return OwnDataCheck(
             store=self._survey.name,
             item=self._item_noun,
@@ -168,13 +160,13 @@ class OwnDataWatch:
             away=tuple(node.name for node in nodes if node.name in away),
         )
 
-    def _compare_inherited(self, readers: _Readers, crashed: Collection[str]) -> None:
-        """A clean stop may save such data, and a peer may have kept it. The copy shows neither."""
+    def _compare_inherited(self, readers: _Readers, restarted: Collection[str]) -> None:
+        outages = {node: outage for node in restarted if (outage := self._last_outage(node))}
         for dataset, before in self._inherited:
-            if not (before.holders and before.holders.issubset(crashed)):
+            if not would_be_lost(before, outages):
                 continue
             after = readers.read(dataset, Sample(FEW_ITEMS))
-            change = Comparison(dataset, before).add(after, restarted=crashed)
+            change = Comparison(dataset, before).add(after, restarted=restarted)
             if change.was_reset and not change.kept:
                 self._changes[dataset.name] = change
             elif dataset.name not in {comparison.dataset.name for comparison, _ in self._watched}:

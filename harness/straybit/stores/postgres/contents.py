@@ -85,6 +85,7 @@ def _read_rows(ask: _Ask, table: _Table, sample: Sample) -> Contents:
         is_sample=is_sample,
         size=size if size < sample.max_count else None,
         is_volatile=table.is_unlogged,
+        survives_clean_stop=True,
         lifetime=table.last_reset,
         other_writer="another session" if table.has_other_sessions else "",
     )

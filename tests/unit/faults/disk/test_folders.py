@@ -1,4 +1,4 @@
-"""A look at a user's folder, and its copy."""
+"""A look at a user's folder."""
 
 import os
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from straybit_faults.disk import folders
-from straybit_faults.disk.protocol import COPIED_FILE, DiskError, MountUse
+from straybit_faults.disk.protocol import MountUse
 
 pytestmark = pytest.mark.linux("the agent runs in a container")
 
@@ -22,26 +22,9 @@ def test_only_new_contents_count_as_written(tmp_path, monkeypatch):
     assert folders.inspect_mount(tmp_path, 200).was_written
 
 
-def test_too_much_is_refused_before_any_copy(tmp_path):
-    """That holds for a folder, and for a single file."""
-    source, target = tmp_path / "source", tmp_path / "target"
-    source.mkdir()
-    target.mkdir()
-    (source / "data").write_bytes(os.urandom(2 * 10**6))
-    for path in (source, source / "data"):
-        with pytest.raises(DiskError, match="more than 1 MB"):
-            folders.copy_mount(path, target, max_bytes=10**6)
-    assert list(target.iterdir()) == []
-
-
-def test_a_single_file_is_copied_and_a_pipe_is_not(tmp_path):
-    """Neither is a file system of the kernel."""
-    target = tmp_path / "target"
-    target.mkdir()
+def test_a_pipe_stores_nothing(tmp_path):
+    """Neither does a file system of the kernel."""
     os.mkfifo(tmp_path / "pipe")
     (tmp_path / "settings").write_text("x")
-    assert folders.copy_mount(tmp_path / "pipe", target, max_bytes=10**6) == "special"
-    assert folders.copy_mount(Path("/proc"), target, max_bytes=10**6) == "special"
-    assert list(target.iterdir()) == []
-    assert folders.copy_mount(tmp_path / "settings", target, max_bytes=10**6) == "file"
-    assert (target / COPIED_FILE).read_text() == "x"
+    paths = [tmp_path, tmp_path / "settings", tmp_path / "pipe", Path("/proc")]
+    assert list(map(folders.kind_of, paths)) == ["folder", "file", "special", "special"]

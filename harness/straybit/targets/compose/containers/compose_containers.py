@@ -17,6 +17,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
 from straybit.backends.containers.route import PortRoute
 from straybit.quoting import gate
+from straybit.stores.own_data.volatile import Outage
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.limits import LimitWatch
 from straybit.targets.compose.containers.replacement_watch import ReplacementWatch
@@ -35,6 +36,8 @@ from straybit_faults.names import suggest_alternatives
 
 DEFAULT_GRACE_S = 10
 """The time that `docker stop` gives a service without a `stop_grace_period`."""
+_KILLED = "137"
+"""The exit code after SIGKILL."""
 
 
 class ComposeContainers(Containers):
@@ -64,8 +67,8 @@ class ComposeContainers(Containers):
         """Each name's current container as it was first seen. Only its settings stay true."""
         self.incarnations: Counter[str] = Counter()
         """How often each container has exited or started."""
-        self.last_statuses: dict[str, int] = {}
-        """The engine's exit code for the latest exit of each container."""
+        self.last_outages: dict[str, Outage] = {}
+        """The latest exit of each container, and its start after that."""
         self.failed_early: dict[str, int] = {}
         """The status of each container that has exited with an error before the first fault."""
         self.leaving: set[str] = set()
@@ -214,7 +217,10 @@ class ComposeContainers(Containers):
         elif kind == "oom":
             self.limits.note_oom_kill(name, t)
         if kind == "die":
-            self.last_statuses[name] = int(attributes.get("exitCode", 0))
+            was_killed = attributes.get("exitCode") == _KILLED
+            self.last_outages[name] = Outage(was_killed=was_killed, began=t)
+        elif kind == "start" and name in self.last_outages:
+            self.last_outages[name] = replace(self.last_outages[name], ended=t)
         if kind in ("start", "die"):
             self.incarnations[name] += 1
         super()._handle_event(kind, name, attributes, t)

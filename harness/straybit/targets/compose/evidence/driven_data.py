@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 from collections.abc import Callable, Collection
 from functools import cached_property
 from typing import Any
@@ -15,7 +14,8 @@ from straybit.chaos.workload.stores.pool import Connect
 from straybit.stores.catalog import driver_for
 from straybit.stores.node import StoreRun
 from straybit.stores.own_data.contents import DatasetReader
-from straybit.stores.own_data.watch import OwnDataWatch, VolatileData
+from straybit.stores.own_data.volatile import VolatileData
+from straybit.stores.own_data.watch import OwnDataWatch
 from straybit.stores.own_data.weakest import copy_weakest
 from straybit.stores.settings import AUTO
 from straybit.stores.weaknesses import quote_setting
@@ -118,11 +118,8 @@ class DrivenData:
             find_writer=self._find_writer,
             away=away,
             inherited=self._inherited.readings,
-            has_crashed=self._has_crashed,
+            last_outage=lambda node: self._services.last_outages.get(container_of(node)),
         )
-
-    def _has_crashed(self, node: str) -> bool:
-        return self._services.last_statuses.get(container_of(node)) == 128 + signal.SIGKILL
 
     def _find_writer(self) -> str:
         """Return who else could write to the store, apart from its own software."""

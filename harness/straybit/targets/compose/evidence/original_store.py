@@ -21,7 +21,8 @@ from straybit.stores.catalog import driver_for
 from straybit.stores.driver import Driver
 from straybit.stores.node import StoreNode, StoreRun
 from straybit.stores.own_data.contents import DatasetReader
-from straybit.stores.own_data.watch import READ_TIMEOUT_S, VolatileData, read_volatile
+from straybit.stores.own_data.volatile import VolatileData
+from straybit.stores.own_data.watch import READ_TIMEOUT_S, read_volatile
 from straybit.stores.survey import survey_store
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.services import ComposeServices
