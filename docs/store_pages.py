@@ -36,8 +36,8 @@ FAILOVER_NAMES = {
 """Words for each of a store's `failovers`, if the number of nodes does not say enough."""
 PLACE = re.compile(r"\$\{(?P<source>argument|file):(?:(?P<file>[^:]+):)?(?P<name>[^:]+)\}")
 OFFLINE = """
-If you start the containers yourself, set {variables}, \
-or the store may [call an outside host](../reference/containers.md#starting).
+If straybit [works in place](../reference/in-place.md) on containers that you have started, \
+set {variables}, or the store may call an outside host.
 """
 EMPTY_CELLS = {"no S3", "no SQL", "not for brokers", "no usual command", "not known"}
 """A row of results is left out if it has only these."""
