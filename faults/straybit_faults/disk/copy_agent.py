@@ -47,8 +47,8 @@ class CopyAgent:
             case protocol.MirrorPart():
                 changed = self._mirror_of(request).update()
                 return None if changed is None else _printable(changed)
-            case protocol.FindTraces(name, subnets):
-                return _find_traces(self._seed / name, subnets)
+            case protocol.FindTraces(name, subnets, source):
+                return _find_traces(self._seed / name, subnets, source)
             case protocol.FillPart():
                 self._fill(request)
         return None
@@ -122,16 +122,16 @@ def _free_memory() -> int:
     return int(kilobytes) * 1024
 
 
-def _find_traces(root: Path, subnets: Collection[str]) -> protocol.Traces:
+def _find_traces(root: Path, subnets: Collection[str], source: str) -> protocol.Traces:
     pid_files, address_files = [], []
     for path, status in _walk(root):
         is_candidate = stat.S_ISREG(status.st_mode) and path == _printable(path)
-        if not (is_candidate and traces.may_have_traces(path, status.st_size)):
+        if not (is_candidate and traces.may_have_traces(path or source, status.st_size)):
             continue
         content = (root / path).read_bytes()
         if traces.is_pid_file(path, content):
             pid_files.append(path)
-        elif traces.is_address_file(path, content, subnets):
+        elif traces.is_address_file(path or source, content, subnets):
             address_files.append(path)
     return protocol.Traces(pid_files=tuple(pid_files), address_files=tuple(address_files))
 

@@ -77,10 +77,14 @@ class MirrorPart(_Request, frozen=True, kw_only=True):
 
 
 class FindTraces(_Request, frozen=True):
-    """Return the `Traces` in the seed. `subnets` are those of the original."""
+    """Return the `Traces` in the seed. `subnets` are those of the original.
+
+    A single file has the path "" there, and is judged by its `source` on the host.
+    """
 
     name: str
     subnets: tuple[str, ...]
+    source: str
 
 
 class FillPart(_Request, frozen=True, kw_only=True):

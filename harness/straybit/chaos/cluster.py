@@ -322,7 +322,7 @@ class Cluster:
 
         Without that permission, a fault of a disk is an error. Pass this to `pytest.skip` instead.
         With `nodes` or groups, it also says if their data is in a folder that was not copied.
-        With a fault instead, it says why that would be refused.
+        With a fault instead, it says why that would be refused. A copy needs no permission.
         """
         names = [node for node in nodes if isinstance(node, str)]
         faults = [node for node in nodes if not isinstance(node, str)]

@@ -45,11 +45,12 @@ def contents_of(folder):
     return {path: (path.read_bytes(), path.stat().st_ctime_ns) for path in files}
 
 
-def test_an_application_gets_the_whole_suite(project, text):
+@pytest.mark.parametrize("in_place", [False, True], ids=["copy", "in place"])
+def test_an_application_gets_the_whole_suite(project, text, in_place):
     """An accepted risk is no failure. No copy is left."""
     before = contents_of(project.folder / "data")
     project.compose_file.write_text(text)
-    project.init()
+    project.init(in_place=in_place)
     source = project.tests.read_text() + COPY_TEST
     for test in (KILL, ROT, POWER):
         assert f"{test}_in_cache(" in source
@@ -80,7 +81,7 @@ def test_an_application_gets_the_whole_suite(project, text):
 def test_a_running_store_in_a_folder_costs_only_its_own_tests(project, text):
     """PostgreSQL has a volume, and a folder with only its settings. Redis keeps running."""
     project.start(text.replace("./data/db:", ""))
-    project.init()
+    project.init(in_place=True)
     project.edit("# may_restore", "may_restore")
     started_at = f"docker inspect --format={{{{.State.StartedAt}}}} {project.name}-cache-1"
     before = project.run(started_at)

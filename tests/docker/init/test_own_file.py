@@ -62,7 +62,7 @@ def test_a_mistake_is_named(read, text, error):
 def test_only_the_drafted_test_skips_itself_without_permission(project):
     """This Redis writes its file only when it stops, and still gets a test of bit rot."""
     project.start(REDIS.format(options=""))
-    assert "They write a few keys or messages, and remove them again" in project.init()
+    assert "They write a few keys or messages, and remove them again" in project.init(in_place=True)
     with project.tests.open("a") as tests:
         tests.write("def test_own_rot(cluster):\n    with cluster.trial(BitRot('db')): pass\n")
 
@@ -79,7 +79,7 @@ def test_blanks_are_filled_in_and_give_more_tests(project):
     project.start(REDIS.format(options=""))
     set_password = "until redis-cli -e config set requirepass tulip-7Hq2; do sleep 0.1; done"
     project.run(f"docker compose exec -T db sh -c '{set_password}'")
-    assert "PASSWORD in `stores` of db: db rejects the login" in project.init()
+    assert "PASSWORD in `stores` of db: db rejects the login" in project.init(in_place=True)
     assert "tulip" not in project.description.read_text()
     assert "BitRot" not in project.tests.read_text()
     assert "password is still PASSWORD" in project.run("pytest chaos-tests", exit_codes=[1])
@@ -89,6 +89,6 @@ def test_blanks_are_filled_in_and_give_more_tests(project):
     project.edit("poppy-3Kd8", "tulip-7Hq2")
     text = project.description.read_text()
     project.tests.unlink()
-    project.init()
+    project.init(in_place=True)
     assert project.description.read_text() == text
     assert "BitRot(" in project.tests.read_text()

@@ -58,7 +58,7 @@ def test_a_busy_application_raises_no_alarm(project):
     add_stream(project, "JOBS", retention="workqueue")
     add_stream(project, "EVENTS", max_age=3, duplicate_window=1)
     add_stream(project, "ORDERS")
-    project.init()
+    project.init(in_place=True)
     host = Container(project.name, "nats-1").address()
 
     async def work(streams):

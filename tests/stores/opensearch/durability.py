@@ -17,7 +17,6 @@ def tell_async_from_request(project, store):
     project.start(prepare(project, store))
     install_template(project, store, "async")
     assert PASSWORD not in project.init() + project.description.read_text()
-    project.edit("# may_restore", "may_restore")
 
     output = expect_verdicts(project, {POWER: "failed SILENT .*missing on search"})
     assert "set `index.translog.durability` to `request`" in remedies_in(output)

@@ -22,7 +22,6 @@ def test_its_settings_count_unless_it_has_a_subscriber(project):
     project.run("docker compose up --wait")
     project.run(f"{SQL} 'ALTER DATABASE shop SET synchronous_commit = off; CREATE TABLE orders ()'")
     project.init()
-    project.edit("# may_restore", "may_restore")
     output = expect_verdicts(project, {POWER: "failed SILENT .* writes are missing"})
     assert "Likely cause: `synchronous_commit` is off on db" in output
 

@@ -64,7 +64,7 @@ def test_a_standby_that_takes_a_new_backup_passes(project):
 
 def test_a_users_own_standby_is_not_put_at_risk(project):
     """Nothing could repair it."""
-    draft_suite(project, "postgres", is_running=True)
+    draft_suite(project, "postgres", is_running=True, in_place=True)
     project.tests.write_text(outrun_tests("Kill"))
 
     output = project.run("pytest chaos-tests", exit_codes=[1])

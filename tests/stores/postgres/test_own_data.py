@@ -20,9 +20,9 @@ CREATE TABLE jobs AS SELECT generate_series(1, 50) AS id;
 FILL_VISITS = "INSERT INTO visits SELECT * FROM orders LIMIT 100"
 
 
-def start(project):
+def start(project, *, in_place=False):
     """Return a function that runs SQL."""
-    draft_suite(project, "postgres", is_running=True)
+    draft_suite(project, "postgres", is_running=True, in_place=in_place)
     host = Container(project.name, "primary").address()
 
     def run(sql):
@@ -37,13 +37,13 @@ def start(project):
 
 
 def test_a_kill_empties_an_unlogged_table(project):
-    """The line of the failure exempts it, and its remedy saves it."""
+    """Only the original has its rows. The line of the failure exempts it, and its remedy works."""
     run = start(project)
     run(f"CREATE UNLOGGED TABLE visits (LIKE orders); {FILL_VISITS}")
 
     lost = "failed SILENT your table shop.public.visits has lost the 100 rows"
     output = expect_verdicts(project, {KILL: lost})
-    assert run("SELECT count(*) FROM visits") == [[0]]
+    assert run("SELECT count(*) FROM visits") == [[100]]
     assert "Likely cause: your table shop.public.visits is unlogged." in output
     assert "may be a bug" not in output
     for file in (project.folder / "report").glob("*.*"):
@@ -51,12 +51,11 @@ def test_a_kill_empties_an_unlogged_table(project):
 
     exemption = 'exempt: ["shop.public.visits"]'
     assert exemption in output
-    run(FILL_VISITS)
     project.edit("check_own_data: true", f"check_own_data: true\n      {exemption}")
     assert "`exempt` leaves out 1" in expect_verdicts(project, {KILL: "passed"})
 
     project.edit(exemption, "")
-    run(f"ALTER TABLE visits SET LOGGED; {FILL_VISITS}")
+    run("ALTER TABLE visits SET LOGGED")
     output = expect_verdicts(project, {KILL: "passed"})
     assert "compared a sample of 5,150 rows and counted 20,150 rows" in output
 
@@ -77,7 +76,7 @@ def test_a_login_with_few_rights_gets_a_verdict(project):
 
 def test_a_busy_application_raises_no_alarm(project):
     """It also empties a table, and creates and drops others."""
-    run = start(project)
+    run = start(project, in_place=True)
 
     def step(number):
         run(f"""

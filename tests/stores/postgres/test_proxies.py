@@ -84,7 +84,7 @@ def test_poolers_are_found_without_any_client(project):
         }
     )
     project.run("docker compose up --wait")
-    output = project.init()
+    output = project.init(in_place=True)
     assert "Found bouncer:6432 in front of db" in output
     assert "Found pool:9999 in front of db" in output, output
 

@@ -43,5 +43,7 @@ def test_a_roll_takes_transient_queues_and_messages(project):
     assert "your queue mails has lost 10 of 10 messages" in output
     assert "`persistent` is false as for the queue jobs" in output
 
+    for name in ("jobs", "mails"):
+        project.run(f"docker compose exec -T rabbit rabbitmqctl delete_queue {name}")
     add_queue(project, "replies", auto_delete=True)
     assert "counted 20 messages" in expect_verdicts(project, {ROLL: "passed"})

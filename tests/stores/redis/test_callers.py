@@ -65,7 +65,9 @@ def test_only_checks_that_read_are_drafted(project):
     )
     project.run("docker compose up --wait")
 
-    assert "counter is not tested: a GET of 8000/ may have changed data" in project.init()
+    assert "counter is not tested: a GET of 8000/ may have changed data" in project.init(
+        in_place=True
+    )
     assert YAML(typ="safe").load(project.description)["x-straybit"]["callers"] == {
         "viewer": {"requests": {"db": ["read"]}, "get": "8000/"},
         "checked": {"requests": {"db": ["any"]}},

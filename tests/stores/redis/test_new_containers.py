@@ -45,7 +45,6 @@ def test_compose_agrees(project, volumes, cause):
     project.run(f"{ASK} set price 19.99")
     containers = project.run("docker compose ps --all --quiet")
     project.init()
-    project.edit("# may_restore", "may_restore")
 
     output = expect_verdicts(project, {DOWN: LOST if cause else "passed MASKED"}, QUICK)
 
@@ -58,9 +57,9 @@ def test_compose_agrees(project, volumes, cause):
 
 
 def test_a_redis_without_a_volume_gets_the_faults_of_disks(project):
-    """The temporary volume does not hide that a new container loses the data."""
+    """In place, the temporary volume does not hide that a new container loses the data."""
     project.write({"cache": REDIS})
-    assert "cache keeps its data in /data, which is in no volume" in project.init()
+    assert "cache keeps its data in /data, which is in no volume" in project.init(in_place=True)
 
     verdicts = {DOWN: LOST, POWER: LOST, ROT: "passed DETECTED"}
     output = expect_verdicts(project, verdicts, QUICK)
@@ -76,7 +75,7 @@ def test_a_volume_beside_the_data_is_named(project):
     command = "--appendonly yes --appendfsync always --dir /tmp"
     service = REDIS | {"command": command, "volumes": ["kept:/data"]}
     project.write({"cache": service}, volumes={"kept": {}})
-    project.init()
+    project.init(in_place=True)
     advice = "use the volume that cache has: set `--dir` to /data"
     assert advice in expect_verdicts(project, {DOWN: LOST, POWER: "passed MASKED"}, QUICK)
 

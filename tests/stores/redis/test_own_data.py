@@ -17,7 +17,7 @@ def test_a_value_that_changes_on_disk_is_found(project):
     server = {"image": "redis:7-alpine", "command": ["sh", "-c", f"{rot} --protected-mode no"]}
     project.write({"db": {**server, "volumes": ["/data"]}})
     project.run("docker compose up --detach")
-    project.init()
+    project.init(in_place=True)
     store = "docker compose exec db redis-cli -n 2 set account amount-100"
 
     project.run(store)
@@ -34,7 +34,7 @@ def test_a_value_that_changes_on_disk_is_found(project):
 
 def test_a_busy_application_raises_no_alarm(project):
     """Its keys expire, change their types, and are consumed."""
-    draft_suite(project, "redis", is_running=True)
+    draft_suite(project, "redis", is_running=True, in_place=True)
     host = Container(project.name, "primary").address()
 
     def step(number):

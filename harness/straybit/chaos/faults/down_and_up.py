@@ -18,7 +18,7 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True):
     """What `docker compose down` and `up` do to a group or a list of nodes, at the block's end.
 
     They stop cleanly, and start in new containers, which keep only named volumes and bind mounts.
-    Your own containers are only stopped, and run again on their old data after the test.
+    In place, your own containers are only stopped, and run again on their old data after the test.
     That needs the same permission as `PowerLoss`.
     """
 

@@ -41,7 +41,7 @@ Say = Callable[[str], None]
 T = TypeVar("T")
 
 EVERY_HOST = ("0.0.0.0/0", "::/0")
-"""A sealed copy only reaches its own gate, and the relays of `may_reach`."""
+"""A sealed copy only reaches its own gate, and the relays of `may_call`."""
 
 
 @dataclass(frozen=True)

@@ -89,9 +89,9 @@ def start_compose(
         hints = without_services(hints, untested)
         is_only_for_disaster = needs_seal and reach.lacks_seal(hints)
         if is_only_for_disaster:
-            hints = reach.sealed(application, hints)
-        if hints.copy:
-            reach.check_reach(application, hints, has_function=target.traffic is not None)
+            hints, function = reach.sealed(application, hints, target.traffic)
+            target = Compose(target.file, function)
+        reach.check_reach(application, hints, has_function=target.traffic is not None)
         # Tests in place change the original, so a seed would not last.
         starters = copies if copies and hints.copy else own_copies
         with behind_proxies(

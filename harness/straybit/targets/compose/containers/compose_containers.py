@@ -216,12 +216,8 @@ class ComposeContainers(Containers):
             self.limits.note_crash(name, t)
         elif kind == "oom":
             self.limits.note_oom_kill(name, t)
-        if kind == "die":
-            was_killed = attributes.get("exitCode") == _KILLED
-            self.last_outages[name] = Outage(was_killed=was_killed, began=t)
-        elif kind == "start" and name in self.last_outages:
-            self.last_outages[name] = replace(self.last_outages[name], ended=t)
         if kind in ("start", "die"):
+            self._note_outage(kind, name, attributes, t)
             self.incarnations[name] += 1
         super()._handle_event(kind, name, attributes, t)
         if kind in ("start", "die"):
@@ -230,6 +226,13 @@ class ComposeContainers(Containers):
             self._finish_replacement(name)
         if kind in ("kill", "die"):
             self.unread_logs.save(name)
+
+    def _note_outage(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
+        if kind == "die":
+            was_killed = attributes.get("exitCode") == _KILLED
+            self.last_outages[name] = Outage(was_killed=was_killed, began=t)
+        elif name in self.last_outages:
+            self.last_outages[name] = replace(self.last_outages[name], ended=t)
 
     def cause(self, name: str, status: int) -> str:
         """See ExitTracker.

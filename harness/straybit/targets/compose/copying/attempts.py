@@ -38,6 +38,8 @@ class CopyStarter:
     """
 
     def __init__(self, seed: Seed, say: Callable[[str], None], *, is_sealed: bool) -> None:
+        if seed.why_empty and not is_sealed:
+            raise TargetError(f"Your data cannot be copied: {seed.why_empty}. Use less data.")
         self.seed = seed
         self._original = seed.original
         self._services = seed.original.model["services"]
@@ -205,5 +207,5 @@ def _describe_blocked(blocked: Mapping[str, list[str]]) -> Iterator[str]:
     for service, hosts in blocked.items():
         yield (
             f"{service} called {list_hosts(hosts)}, which the copy cannot reach. "
-            f"If it must, write `may_reach: [{hosts[0]}:PORT]` in x-straybit."
+            f"If it must, write `may_call: [{hosts[0]}:PORT]` in x-straybit."
         )

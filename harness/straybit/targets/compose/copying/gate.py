@@ -110,7 +110,7 @@ class Gate:
             try:
                 relay.do(protocol.Relay(host.name, host.ports))
             except VolumeRefusedError as error:
-                raise TargetError(f"`may_reach` names {host.name}, but {error}.") from None
+                raise TargetError(f"`may_call` names {host.name}, but {error}.") from None
             self._connect(relay, self._networks.values(), host.name)
 
     def lookups(self) -> list[Lookup]:

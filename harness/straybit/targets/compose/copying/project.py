@@ -159,7 +159,7 @@ class CopyProject:
         addresses: dict[str, str] = {}
         for service in self._services.values():
             addresses |= extra_hosts_of(service)
-        self.gate.allow(parse_hosts(self._hints.may_reach), addresses)
+        self.gate.allow(parse_hosts(self._hints.may_call), addresses)
         return seal
 
     def _depends_on_addresses(self) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from typing import TypeVar
 
 import msgspec
 
@@ -14,20 +15,23 @@ from straybit.targets.compose.copying.addresses import address_variables
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.reach import describe_reach
 
+F = TypeVar("F")
+
 
 def lacks_seal(hints: Hints) -> bool:
     """Return whether a `Disaster` needs another copy than the other tests have, if any."""
-    return bool(hints.backups and (hints.may_reach or not hints.copy))
+    return bool(hints.backups and (hints.may_call or not hints.copy))
 
 
-def sealed(application: Application, hints: Hints) -> Hints:
-    """Return the hints for a copy that reaches nothing, and that is all the traffic reaches."""
+def sealed(application: Application, hints: Hints, function: F | None) -> tuple[Hints, F | None]:
+    """Return the hints for a copy that reaches nothing, and any function for its traffic."""
     announce("A Disaster runs on a copy of the application, which reaches no outside host.")
-    traffic = hints.traffic
-    if not hints.copy and _bypasses_copy(application, hints) and application.summaries(*STARTED):
+    hints = msgspec.structs.replace(hints, may_call=())
+    is_meant_for_original = not hints.copy and (function or _bypasses_copy(application, hints))
+    if is_meant_for_original and application.summaries(*STARTED):
         announce("Leaving out `traffic`, which would reach your own containers.")
-        traffic = ""
-    return msgspec.structs.replace(hints, may_reach=(), traffic=traffic)
+        return msgspec.structs.replace(hints, traffic=""), None
+    return hints, function
 
 
 def _bypasses_copy(application: Application, hints: Hints) -> bool:
@@ -38,9 +42,13 @@ def _bypasses_copy(application: Application, hints: Hints) -> bool:
 
 
 def check_reach(application: Application, hints: Hints, *, has_function: bool) -> None:
-    """Warn of `may_reach`. Raise TargetError for traffic that would go to the original."""
-    if hints.may_reach:
-        announce(describe_reach(hints.may_reach))
+    """Warn of `may_call`. Raise TargetError for traffic that would go to the original."""
+    if not hints.copy:
+        if hints.may_call:
+            announce("`may_call` has no effect without `copy: true`.")
+        return
+    if hints.may_call:
+        announce(describe_reach(hints.may_call))
     if has_function or not _bypasses_copy(application, hints):
         return
     advice = "Run it in a service, as in `traffic: {SERVICE: COMMAND}`."

@@ -146,7 +146,10 @@ class Seed:
             self.why_empty = _explain_size(parts, max_bytes)
             parts = sorted((one for one in parts if not one.is_data), key=lambda one: one.size)
             while sum(one.size for one in parts) > max_bytes:
-                parts.pop()
+                largest = parts.pop().part
+                if largest.is_file:
+                    raise TargetError(f"{largest} cannot be copied: {self.why_empty}.") from None
+                self.why_empty += f". The copy of {largest} is empty, too"
         self.parts = parts
 
     def _require_reserves(self, room: Room) -> None:
@@ -222,10 +225,9 @@ class Seed:
 
     def _find_traces(self, agent: AgentProcess) -> None:
         subnets = tuple(self.original.subnets.values())
-        self.parts = [
-            replace(one, traces=agent.ask(protocol.FindTraces(one.name, subnets), Traces))
-            for one in self.parts
-        ]
+        for index, one in enumerate(self.parts):
+            request = protocol.FindTraces(one.name, subnets, one.part.source.name)
+            self.parts[index] = replace(one, traces=agent.ask(request, Traces))
         self.layer_traces = {name: one.find_traces(subnets) for name, one in self.layers.items()}
 
 

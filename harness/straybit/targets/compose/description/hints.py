@@ -95,7 +95,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     With `only_checks`, other complaints in a log are no detections, even without any `checks`.
     With `copy`, the tests run on a sealed copy of the application.
     With `may_pause`, the original may be paused for that, if it never rests.
-    `may_reach` has the hosts outside that the copy may call.
+    `may_call` has the hosts outside that the copy may call.
     """
 
     reset: dict[str, str] = {}
@@ -127,7 +127,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     backups: dict[str, BackupHint] = {}
     copy: bool = False
     may_pause: bool = False
-    may_reach: tuple[str, ...] = ()
+    may_call: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -208,7 +208,7 @@ _EXAMPLES = {
     "backups": backups.EXAMPLE,
     "copy": "true",
     "may_pause": "true",
-    "may_reach": reach.EXAMPLE,
+    "may_call": reach.EXAMPLE,
 }
 """The form of each key's value, for error messages."""
 
@@ -283,7 +283,7 @@ def _combine(model: Model, overrides: Hints) -> Hints:
         backups=in_file.backups,
         copy=in_file.copy,
         may_pause=in_file.may_pause or overrides.may_pause,
-        may_reach=in_file.may_reach,
+        may_call=in_file.may_call,
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
@@ -380,7 +380,7 @@ def _validate_groups(groups: Mapping[str, Sequence[str]], in_file: Hints, model:
 def _validate(hints: Hints, model: Model) -> None:
     _validate_patterns(hints)
     _require_pairs(hints)
-    reach.parse_hosts(hints.may_reach)
+    reach.parse_hosts(hints.may_call)
     for mistake in stores.find_mistakes(hints.stores, hints.groups, model["services"]):
         raise mistake
     for mistake in callers.find_mistakes(hints.callers, hints.stores):

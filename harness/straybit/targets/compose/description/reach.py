@@ -1,4 +1,4 @@
-"""Parse `may_reach` in x-straybit. This module does no I/O."""
+"""Parse `may_call` in x-straybit. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ def parse_hosts(entries: Iterable[str]) -> list[AllowedHost]:
     for entry in entries:
         match = _ENTRY.fullmatch(entry.strip().lower())
         if match is None or not 0 < int(match[2] or 1) < 2**16:
-            message = f"may_reach: write {shown(entry)!r} as a name and a port, as in {EXAMPLE}."
-            raise DescriptionError(message, ["may_reach", entry])
+            message = f"may_call: write {shown(entry)!r} as a name and a port, as in {EXAMPLE}."
+            raise DescriptionError(message, ["may_call", entry])
         if _ADDRESS.fullmatch(match[1]):
             raise DescriptionError(
-                f"may_reach: a copy reaches hosts only by name. Give {match[1]} one with "
+                f"may_call: a copy reaches hosts only by name. Give {match[1]} one with "
                 "`extra_hosts`, and use that in the service's settings.",
-                ["may_reach", entry],
+                ["may_call", entry],
             )
         ports[match[1]].update([int(match[2])] if match[2] else DEFAULT_PORTS)
     return [AllowedHost(name, tuple(sorted(own))) for name, own in ports.items()]
@@ -45,5 +45,5 @@ def describe_reach(entries: Iterable[str]) -> str:
     """Return the warning for a copy that has these entries."""
     return (
         f"The copy may reach {', '.join(entries)}, with your real credentials. "
-        "What it does there is real, and is not undone."
+        "What it does there is real, also under a fault, and is not undone."
     )

@@ -346,6 +346,8 @@ class SuiteDraft:
             self._omit(faults, cluster, reasons[0])
         elif not (seen.s3 or self._description.services_with("write")):
             self._omit(faults, cluster, _NO_WORKLOAD)
+        elif not holders and (folders := self._unmounted_folders(cluster)):
+            self._omit(faults, cluster, f"its data is in no volume. Give it one at {folders[0]}")
         elif not holders:
             self._omit(faults, cluster, "no data of the workload was found in a volume")
         elif without_volume:
@@ -353,6 +355,9 @@ class SuiteDraft:
         else:
             self._add_rot_among(holders, cluster)
             self._add_power_loss(cluster)
+
+    def _unmounted_folders(self, cluster: SeenCluster) -> list[str]:
+        return [path for name, path in self._seen.unmounted if service_of(name) in cluster.services]
 
     def _add_power_loss(self, cluster: SeenCluster) -> None:
         """All nodes with data fail together, since any one of them could hide the others' loss."""

@@ -18,7 +18,7 @@ from straybit.stores.roles import RoleMatch, store_in
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
-from straybit.targets.compose.containers.programs import await_first_start
+from straybit.targets.compose.containers.programs import await_first_start, guess_store
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying.addresses import address_variables, copy_addresses
 from straybit.targets.compose.copying.starters import CopyStarters
@@ -61,13 +61,14 @@ def watch_application(
 ) -> SeenApplication:
     """Attach to a copy for a while, or `in_place`. Raises BackendError, ProxyError and TargetError.
 
-    A description that exists decides by itself between the two.
+    A description that has a file of its own, or the key `copy`, decides that by itself.
     """
     hints = read_hints(application, Hints(may_pause=may_pause), say)
     is_described = application.description is not None
     if in_place and hints.copy:
         raise TargetError("--in-place contradicts `copy: true` in x-straybit. Remove one of them.")
-    hints = replace_fields(hints, copy=hints.copy or not (in_place or is_described))
+    is_decided = in_place or is_described or "copy" in (application.model.get(KEY) or ())
+    hints = replace_fields(hints, copy=hints.copy or not is_decided)
     # Attaching would run the `reset` commands, and looking must not erase any data.
     harmless = Hints(
         may_restart=hints.may_restart,
@@ -75,10 +76,10 @@ def watch_application(
         copy_mounts=hints.copy_mounts,
         copy=hints.copy,
         may_pause=hints.may_pause,
-        may_reach=hints.may_reach,
+        may_call=hints.may_call,
     )
-    if hints.copy and hints.may_reach:
-        say(describe_reach(hints.may_reach))
+    if hints.copy and hints.may_call:
+        say(describe_reach(hints.may_call))
     with (
         closing(CopyStarters()) as copies,
         behind_proxies(
@@ -111,7 +112,9 @@ def _show_addresses(services: ComposeServices, say: Say) -> None:
     places = address_variables(services.application.model)
     for variable, address in copy_addresses(services).items():
         name, port = places[variable]
-        say(f"Until init ends, the copy of {name}:{port} is at http://{address}")
+        store = guess_store(services.details[name])
+        scheme = "" if store and store.kind else "http://"
+        say(f"Until init ends, the copy of {name}:{port} is at {scheme}{address}")
 
 
 def _with_backups(seen: SeenApplication, application: Application) -> SeenApplication:

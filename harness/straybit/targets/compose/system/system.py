@@ -129,7 +129,7 @@ class ComposeSystem(InstrumentedSystem):
     @property
     def is_sealed(self) -> bool:
         """Whether it is a copy that reaches no host at all."""
-        return self._services.copy is not None and not self._services.hints.may_reach
+        return self._services.copy is not None and not self._services.hints.may_call
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
