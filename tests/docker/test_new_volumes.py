@@ -17,7 +17,6 @@ NODE = {"image": "python:3.12-slim", "command": "sleep infinity", "init": True}
 MODEL = {
     "services": {
         "old": NODE | {"volumes": ["old:/data", "/anonymous"]},
-        # Its copy takes a second container, which inherits the anonymous volume of the first.
         "new": NODE | {"image": "redis:7-alpine", "volumes": ["new:/new", "./folder:/folder"]},
     },
     "volumes": {"old": {}, "new": {}},

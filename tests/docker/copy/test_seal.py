@@ -111,6 +111,7 @@ def test_a_mistake_in_the_plan_starts_nothing(project, copy_of, monkeypatch):
     (project.folder / "files").mkdir()
     write(project, {"app": WEB | {"command": "touch /files/new", "volumes": ["./files:/files"]}})
     monkeypatch.setattr(MountPlan, "_is_copied", lambda *_: False)
+    monkeypatch.setattr("straybit.targets.compose.copying.mounts._as_shared", dict)
     with pytest.raises(EngineError, match=r"does not start .* can write to .*files"), copy_of():
         pass
     assert not list((project.folder / "files").iterdir())
@@ -175,8 +176,6 @@ def test_traffic_must_use_the_addresses_of_the_copy(project, copy_of):
 def test_a_command_that_works_in_place_refuses_the_description(project):
     """It would otherwise attach to the original."""
     write(project, {"db": REDIS})
-    output = project.run(
-        "straybit follow --file compose.yaml 19.99 -- true", exit_codes=[2]
-    )
+    output = project.run("straybit follow --file compose.yaml -- true", exit_codes=[2])
     assert "has `copy: true`" in output
     assert not project.run("docker compose ps --all --quiet")

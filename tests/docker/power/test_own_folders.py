@@ -10,7 +10,7 @@ from straybit import BitRot, EmptyDisk, PowerLoss, RollingRestart
 from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.cluster import restore_volumes
 from straybit.chaos.errors import UnsupportedError
-from straybit.targets.compose.disks import folder_copies
+from straybit.targets.compose.copying import seed
 
 from .test_interruptions import NODE
 from .test_upgrades import IDS
@@ -59,7 +59,7 @@ def test_only_the_data_is_listed_and_nothing_is_written(
     """A folder that is too large is read-only, and a socket stays the user's."""
     (own / "large").mkdir()
     (own / "large/file").write_bytes(b"x" * 2 * 10**6)
-    monkeypatch.setattr(folder_copies, "MAX_VOLUME_BYTES", 10**6)
+    monkeypatch.setattr(seed, "MAX_VOLUME_BYTES", 10**6)
     monkeypatch.chdir(own)  # the path of a socket must be short
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind("socket")

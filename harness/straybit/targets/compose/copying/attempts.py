@@ -102,8 +102,7 @@ class CopyStarter:
         failed = settling.start()
         if not (failed or settling.error):
             return True
-        application = project.application
-        explanations = [application.explain_failure(name, one.id) for name, one in failed.items()]
+        explanations = project.application.explain_failures(*(one.id for one in failed.values()))
         blocked = self._blocked_hosts(project)
         concessions = self._concede(failed, blocked, project, needed=hints.described_services)
         if concessions is None:

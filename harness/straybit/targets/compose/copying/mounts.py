@@ -69,6 +69,10 @@ class Part:
         """The services that mount it."""
         return {use.service for use in self.uses}
 
+    def is_among(self, points: Mapping[str, Collection[str]]) -> bool:
+        """Return whether it is mounted at one of these points, which are by service."""
+        return any(use.point in points.get(use.service, ()) for use in self.uses)
+
 
 def list_uses(model: Model, containers: Mapping[str, ContainerDetails]) -> list[Use]:
     """Return all mounts that have files on a disk. `containers` show the anonymous volumes."""
@@ -203,15 +207,20 @@ class MountPlan:
             excluded=tuple(_relative(one, source) for one in inner),
         )
 
+    def share(self, part: Part) -> None:
+        """Let all services read the original of a part, and none write to it."""
+        del self.parts[part.source]
+
     def mounts_of(self, name: str, files: Mapping[Source, str]) -> list[dict[str, Any]]:
         """Return the `volumes` of a service. `files` has the path of each copied file."""
         mounts = {}
         inner: dict[str, dict[str, Any]] = {}
         for mount in self._model["services"][name].get("volumes") or ():
             source = _source_of(mount, self._model)
-            part = self.parts.get(source) if source else None
-            if part is None:
-                mounts[_point_of(mount)] = _as_shared(mount) if source else dict(mount)
+            if source is None or self._stores_nothing(source):
+                mounts[_point_of(mount)] = dict(mount)
+            elif (part := self.parts.get(source)) is None:
+                mounts[_point_of(mount)] = _as_shared(mount)
             else:
                 mounts[_point_of(mount)] = _on_part(mount, part, files)
                 inner |= {_point_of(one): one for one in self._inner_mounts(mount, part)}
@@ -237,9 +246,10 @@ def _relative(inner: Source, outer: Source) -> str:
 
 def _as_shared(mount: Model) -> dict[str, Any]:
     """The engine fills an empty volume from the image, even if it is read-only."""
+    shared = {**mount, "read_only": True}
     if mount["type"] == "volume":
-        return {**mount, "volume": {**(mount.get("volume") or {}), "nocopy": True}}
-    return dict(mount)
+        shared["volume"] = {**(mount.get("volume") or {}), "nocopy": True}
+    return shared
 
 
 def _on_part(mount: Model, part: Part, files: Mapping[Source, str]) -> dict[str, Any]:

@@ -241,12 +241,11 @@ class CopyProject:
 
     def created_volumes(self) -> CreatedVolumes:
         """Return what the faults of disks may use."""
-        listed = self._hints.copy_mounts
         with_data, others = set[str](), set[str]()
         for part in self._seed.plan.parts.values():
             if part.is_file or any(use.key or use.container for use in part.uses):
                 continue
-            is_listed = any(use.point in listed.get(use.service, ()) for use in part.uses)
+            is_listed = part.is_among(self._hints.copy_mounts)
             (with_data if is_listed else others).add(self._volumes[part.key])
         names = frozenset([*self._volumes.values(), *self._anonymous])
         return CreatedVolumes(

@@ -21,6 +21,7 @@ from straybit.targets.compose.copying.moment import Reading, await_rest
 from straybit.targets.compose.copying.mounts import MountPlan, Part, Source, list_uses
 from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.sources import existing_volumes, open_sources
+from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit.waiting import waiting_for
@@ -50,12 +51,21 @@ class SeededPart:
 
 
 class Seed:
-    """Takes it, and keeps it until `close`. Raises TargetError and BackendError."""
+    """Takes it, and keeps it until `close`. Raises TargetError and BackendError.
+
+    Unless it is for a sealed copy, a folder without data is shared read-only if it does not fit.
+    """
 
     plan: MountPlan
 
     def __init__(
-        self, original: Original, image: str, *, may_pause: bool, say: Callable[[str], None]
+        self,
+        original: Original,
+        image: str,
+        *,
+        hints: Hints,
+        is_sealed: bool,
+        say: Callable[[str], None],
     ) -> None:
         self.original = original
         self.image = image
@@ -68,7 +78,8 @@ class Seed:
         """The sources that the engine does not have."""
         self.why_empty = ""
         """Why it lacks the data, if it does."""
-        self._may_pause = may_pause
+        self._hints = hints
+        self._is_sealed = is_sealed
         self._say = say
         self._cleanup = ExitStack()
         with clean_up_on_error(self.close), waiting_for("the application's files to be read"):
@@ -131,7 +142,8 @@ class Seed:
             name=name, excluded=part.excluded, marker=marker, max_bytes=MAX_VOLUME_BYTES
         )
         measured = agent.ask(request, PartSize)
-        is_data = measured.has_marker or (part.source.is_volume and bool(writers))
+        is_volume = part.source.is_volume and bool(writers)
+        is_data = measured.has_marker or is_volume or part.is_among(self._hints.copy_mounts)
         return SeededPart(part=part, name=name, size=measured.size, is_data=is_data)
 
     def _choose(self, parts: list[SeededPart], agent: AgentProcess) -> None:
@@ -139,6 +151,8 @@ class Seed:
         room = agent.ask(protocol.MeasureRoom(), Room)
         self._require_reserves(room)
         max_bytes = min(MAX_VOLUME_BYTES, (room.disk - DISK_RESERVE_BYTES) // 2)  # seed and copy
+        if not self._is_sealed:
+            parts = self._share_largest(parts, max_bytes)
         try:
             self._read_layers(max_bytes - sum(one.size for one in parts))
         except LayerTooLargeError:
@@ -151,6 +165,15 @@ class Seed:
                     raise TargetError(f"{largest} cannot be copied: {self.why_empty}.") from None
                 self.why_empty += f". The copy of {largest} is empty, too"
         self.parts = parts
+
+    def _share_largest(self, parts: list[SeededPart], max_bytes: int) -> list[SeededPart]:
+        """Return the parts that are still to be copied."""
+        parts = sorted(parts, key=lambda one: (not one.is_data, one.size))
+        while sum(one.size for one in parts) > max_bytes and not parts[-1].is_data:
+            largest = parts.pop().part
+            self.plan.share(largest)
+            self._say(f"Mounting {largest} read-only, since it is too large for a copy.")
+        return parts
 
     def _require_reserves(self, room: Room) -> None:
         if room.disk < DISK_RESERVE_BYTES:
@@ -193,10 +216,10 @@ class Seed:
         for name, layer in self.layers.items() if self.original.running else ():
             readings[f"the container of {name}"] = partial(_update_layer, name, layer)
 
-        timeout_s = REST_BEFORE_PAUSE_S if self._may_pause else REST_TIMEOUT_S
+        timeout_s = REST_BEFORE_PAUSE_S if self._hints.may_pause else REST_TIMEOUT_S
         with waiting_for("a moment in which the application writes nothing", timeout_s):
             changes = await_rest(readings, timeout_s)
-        if changes and self._may_pause and self.original.running:
+        if changes and self._hints.may_pause and self.original.running:
             self._say("Pausing your containers for the last pass, because they never rest.")
             with self._pausing():
                 changes = await_rest(readings, timeout_s)

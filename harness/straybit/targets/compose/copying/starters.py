@@ -37,7 +37,7 @@ class CopyStarters:
         key = repr([application.engine.host, application.model, is_sealed])
         if key not in self._starters:
             engine = self._cleanup.enter_context(closing(find_engine()))
-            seed = _take_seed(application.on_engine(engine), hints, say)
+            seed = _take_seed(application.on_engine(engine), hints, say, is_sealed=is_sealed)
             self._cleanup.callback(seed.close)
             self._starters[key] = CopyStarter(seed, say, is_sealed=is_sealed)
         return self._starters[key]
@@ -48,7 +48,9 @@ class CopyStarters:
         self._cleanup.close()
 
 
-def _take_seed(application: Application, hints: Hints, say: Callable[[str], None]) -> Seed:
+def _take_seed(
+    application: Application, hints: Hints, say: Callable[[str], None], *, is_sealed: bool
+) -> Seed:
     refuse_left_snapshot(application.engine, application.project)
     refuse_left_disks(application.engine, application.project)
     image = proxy_image(application.engine, say)
@@ -58,7 +60,7 @@ def _take_seed(application: Application, hints: Hints, say: Callable[[str], None
     original = Original(application)
     for line in original.describe_differences():
         say(line)
-    seed = Seed(original, image, may_pause=hints.may_pause, say=say)
+    seed = Seed(original, image, hints=hints, is_sealed=is_sealed, say=say)
     lacks_folder = any(not source.is_volume for source in seed.missing)
     if lacks_folder and (warning := explain_missing_mounts(application.model, image)):
         say(warning)
