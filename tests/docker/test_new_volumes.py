@@ -62,8 +62,8 @@ def test_only_what_existed_is_left(compose, engine, before):
 
     with start_compose(Compose("compose.yaml"), seed=0) as system:
         used = mounted(engine)
-        assert system.disks.outlives_run("old") == (before != "nothing")
-        assert system.disks.outlives_run("new") == (before == "a stopped container")
+        for service in ("old", "new"):  # without a container, all volumes are copied
+            assert system.disks.outlives_run(service) == (before == "a stopped container")
 
     assert len(used - kept) >= 2
     assert existing(used | kept) == kept

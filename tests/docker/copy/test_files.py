@@ -110,6 +110,28 @@ def test_an_application_that_has_never_run_leaves_nothing(project, copy_of):
     assert f"{project.name}_data" not in docker("volume", "ls")
 
 
+def test_a_missing_image_is_built_as_compose_would(project, copy_of):
+    """It gets the name that the original would use."""
+    (project.folder / "Dockerfile").write_text(f"FROM {IMAGE}\nENV BUILT=yes\n")
+    project.write({"app": {"build": ".", "command": "sleep 600", "init": True}}, **COPY)
+    with copy_of():
+        assert project.run(f"{EXEC} app printenv BUILT") == "yes\n"
+    docker("rmi", f"{project.name}-app")
+
+
+def test_a_layer_with_many_places_is_copied(project, copy_of):
+    """It is read in one piece then, without the volume. The original has been stopped."""
+    project.write({"app": service(volumes=["data:/srv/new/data"])}, volumes={"data": {}}, **COPY)
+    project.run("docker compose up --detach")
+    script = "cd /etc; seq 100 | xargs touch; echo x >/srv/new/a; ln /srv/new/a /srv/new/data.ln"
+    project.run(f"{EXEC} app sh -c '{script}; echo y >/srv/new/data/b'")
+    project.run("docker compose stop")
+    with copy_of():
+        read = "cat /etc/1 /etc/100 /srv/new/a /srv/new/data.ln /srv/new/data/b"
+        assert project.run(f"{EXEC} app {read}") == "x\nx\ny\n"
+    assert project.run("docker compose ps --quiet") == ""
+
+
 COUNTER = """
 import itertools, os, sys, time
 for number in itertools.count():

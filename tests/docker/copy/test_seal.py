@@ -4,6 +4,7 @@ import json
 import os
 import re
 import socket
+import subprocess
 
 import pytest
 from outside import WHO, docker, host_address, leftovers, mock_host
@@ -171,6 +172,20 @@ def test_traffic_must_use_the_addresses_of_the_copy(project, copy_of):
     assert "GET /etc/" not in project.run("docker compose logs")
     assert os.environ["COMPOSE_PROJECT_NAME"] == project.name
     assert "STRAYBIT_WEB_80" not in os.environ
+
+
+def test_init_says_where_to_open_the_copy(project):
+    """The address works while it runs."""
+    project.write({"db": REDIS, "web": WEB | {"ports": ["127.0.0.1::80"]}}, volumes={"data": {}})
+    command = ["straybit", "init", "--file=compose.yaml"]
+    with subprocess.Popen(command, cwd=project.folder, stderr=subprocess.PIPE, text=True) as init:
+        line = next(line for line in init.stderr if "the copy of web:80 is at" in line)
+        page = project.run(
+            f"curl -fsS --noproxy '*' --retry 5 --retry-all-errors {line.split()[-1]}"
+        )
+        init.communicate()
+    assert "Directory listing" in page
+    assert init.returncode == 0
 
 
 def test_a_command_that_works_in_place_refuses_the_description(project):

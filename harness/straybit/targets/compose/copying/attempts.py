@@ -12,7 +12,7 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.guardian import Guardian
 from straybit.chaos.errors import TargetError
 from straybit.targets.compose.copying.blocked import (
-    blocked_hosts,
+    MAX_NAMED,
     describe_outside_addresses,
     list_hosts,
 )
@@ -103,7 +103,7 @@ class CopyStarter:
         if not (failed or settling.error):
             return True
         explanations = project.application.explain_failures(*(one.id for one in failed.values()))
-        blocked = self._blocked_hosts(project)
+        blocked = project.blocked_hosts()
         concessions = self._concede(failed, blocked, project, needed=hints.described_services)
         if concessions is None:
             lines = [f"docker compose up failed: {settling.error}"] if settling.error else []
@@ -166,11 +166,6 @@ class CopyStarter:
 
     # -- what the copy lacks -----------------------------------------------------------------------
 
-    def _blocked_hosts(self, project: CopyProject) -> dict[str, list[str]]:
-        if project.gate is None or not (lookups := project.gate.lookups()):
-            return {}
-        return blocked_hosts(lookups, project.containers(), self._original.model)
-
     def _list_left_out(self) -> list[str]:
         left_out = self._concessions.left_out
         names = [name for name in self._original.wanted if name in left_out]
@@ -192,7 +187,7 @@ class CopyStarter:
         if why := self._concessions.why_empty:
             lines.append(f"Your data is not tested, and the copy has started empty: {why}.")
         if self._is_sealed:
-            lines += _describe_blocked(self._blocked_hosts(project))
+            lines += _describe_blocked(project.blocked_hosts())
             subnets = self._original.subnets.values()
             lines += describe_outside_addresses(self._original.application.model, subnets)
         return lines
@@ -204,7 +199,5 @@ def _has_exited(container: ContainerDetails) -> bool:
 
 def _describe_blocked(blocked: Mapping[str, list[str]]) -> Iterator[str]:
     for service, hosts in blocked.items():
-        yield (
-            f"{service} called {list_hosts(hosts)}, which the copy cannot reach. "
-            f"If it must, write `may_call: [{hosts[0]}:PORT]` in x-straybit."
-        )
+        for host in hosts[:MAX_NAMED]:  # a line for each, so that a run prints none twice
+            yield f"{service} called {host}, which the copy cannot reach without `may_call`."

@@ -48,7 +48,6 @@ class Gate:
         self._image = image
         self._labels = labels
         self._networks: dict[str, str] = {}
-        self._lookups: list[Lookup] = []
         self._agents = ExitStack()
         self.id = ""
 
@@ -114,11 +113,11 @@ class Gate:
             self._connect(relay, self._networks.values(), host.name)
 
     def lookups(self) -> list[Lookup]:
-        """Return the names that the copy has asked for in vain, also after `close`."""
+        """Return the names that the copy has asked for in vain; none after `close`."""
         if self._agent.is_running:
             with suppress(EngineError):
-                self._lookups = self._agent.ask(protocol.ListLookups(), list[Lookup])
-        return self._lookups
+                return self._agent.ask(protocol.ListLookups(), list[Lookup])
+        return []
 
     def is_listening(self, address: str, ports: Collection[int]) -> bool:
         """Return whether a container accepts a connection on any of these ports."""

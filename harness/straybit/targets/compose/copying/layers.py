@@ -39,7 +39,7 @@ class LayerTooLargeError(Exception):
 
 
 class LayerCopy:
-    """The layer of one container, in the archive `file`. Methods raise EngineError."""
+    """The layer of one container, in the archive `file`. That is whole once it has rested."""
 
     def __init__(
         self, engine: Engine, container: ContainerDetails, file: Path, *, max_bytes: int
@@ -57,14 +57,11 @@ class LayerCopy:
         before, self._digests = self._digests, None
         try:
             self._write_archive()
-        except (EngineError, tarfile.TarError, HTTPError):
-            if before is None and self._file.exists():
-                raise EngineError(f"the files of {self._container.name} cannot be read") from None
-            self._file.touch()
-            return "/"  # a file has changed while the engine was reading it
+        except (EngineError, tarfile.TarError, HTTPError) as error:
+            return f"a file ({error})"  # it has changed while the engine was reading it
         self._digests = now = dict(self._digest_archive())
         if before is None:
-            return min(now, default=None)
+            return min(now, default="/")
         return min((path for path, _ in before.items() ^ now.items()), default=None)
 
     def _write_archive(self) -> None:

@@ -18,7 +18,7 @@ from straybit_faults.disk.traces import move_addresses
 BRIDGE = "straybit-bridge"
 """The key of the network that stands in for the engine's default one."""
 
-_NEVER_COPIED = ("develop", "env_file", "pull_policy")
+_NEVER_COPIED = ("develop", "env_file")
 _NOT_WHEN_SEALED = (
     "annotations",
     "container_name",
@@ -123,6 +123,8 @@ class CopyModel:
             service["pull_policy"] = "never"
             replicas = len(facts.container_names)
             service["deploy"] = {**(service.get("deploy") or {}), "replicas": replicas}
+        elif "image" not in old:  # it is built, under the name that compose would give it
+            service.setdefault("pull_policy", "never")
         if name in self.wanted:
             service.pop("profiles", None)
         return _depending_only_on(self.wanted if name in self.wanted else self.facts, service)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import secrets
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import mkdtemp
@@ -26,6 +26,7 @@ from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
 from straybit.targets.compose.containers.ownership import CreatedVolumes
+from straybit.targets.compose.copying.blocked import blocked_hosts
 from straybit.targets.compose.copying.filling import Filling, PidFile
 from straybit.targets.compose.copying.gate import Gate
 from straybit.targets.compose.copying.identity import Identity, give_identities
@@ -101,6 +102,7 @@ class CopyProject:
         self._volumes: dict[str, str] = {}
         self._files: dict[Source, str] = {}
         self._anonymous: set[str] = set()
+        self._blocked: dict[str, list[str]] = {}
         self._file = Path(mkdtemp(prefix="straybit-copy-"), "compose.json")
         guardian.set_undo(_UNDO_KEY, self._removal())
 
@@ -147,6 +149,12 @@ class CopyProject:
         summaries = self.application.by_name()
         details = {name: self.application.inspect(one.id) for name, one in summaries.items()}
         return {name: one for name, one in details.items() if one is not None}
+
+    def blocked_hosts(self) -> dict[str, list[str]]:
+        """Return the hosts that each service has called in vain, also after `close`."""
+        if self.gate is not None and (lookups := self.gate.lookups()):
+            self._blocked = blocked_hosts(lookups, self.containers(), self._original.model)
+        return self._blocked
 
     # -- networks ----------------------------------------------------------------------------------
 
@@ -282,9 +290,10 @@ class CopyProject:
         """Remove the containers now, so that nothing has to stop them gently; or keep them."""
         if self.gate is None:
             return
-        self.gate.close()
-        if not self._file.exists():
-            return
+        with closing(self.gate), suppress(EngineError):
+            if not self._file.exists():
+                return
+            self.blocked_hosts()
         if self.application.is_kept:
             self._guardian.do(FolderRemoval(str(self._file.parent)))
             self._guardian.abandon()

@@ -213,7 +213,7 @@ class Seed:
             )
             read = readings[str(one.part)] = partial(agent.ask, request, str | None)  # type: ignore[arg-type]
             read()
-        for name, layer in self.layers.items() if self.original.running else ():
+        for name, layer in self.layers.items():
             readings[f"the container of {name}"] = partial(_update_layer, name, layer)
 
         timeout_s = REST_BEFORE_PAUSE_S if self._hints.may_pause else REST_TIMEOUT_S
