@@ -28,15 +28,16 @@ def inspect_mount(path: Path, since: float) -> MountUse:
 
 
 def kind_of(path: Path) -> MountKind:
-    """Return what is behind a mount."""
-    if _file_system_of(path) in _KERNEL_FILE_SYSTEMS or not (path.is_dir() or path.is_file()):
+    """Return what is behind a mount. The root of the host is special, since it has /proc."""
+    if _has_kernel_file_system(path) or not (path.is_dir() or path.is_file()):
         return "special"
     return "folder" if path.is_dir() else "file"
 
 
-def _file_system_of(point: Path) -> str:
+def _has_kernel_file_system(point: Path) -> bool:
     mounts = map(str.split, Path("/proc/self/mounts").read_text(errors="replace").splitlines())
-    return next((fields[2] for fields in mounts if fields[1] == str(point)), "")
+    kinds = (fields[2] for fields in mounts if Path(fields[1]).is_relative_to(point))
+    return any(kind in _KERNEL_FILE_SYSTEMS for kind in kinds)
 
 
 def empty_folder(folder: Path) -> None:

@@ -23,8 +23,8 @@ def test_only_new_contents_count_as_written(tmp_path, monkeypatch):
 
 
 def test_a_pipe_stores_nothing(tmp_path):
-    """Neither does a file system of the kernel."""
+    """Neither does a file system of the kernel, or a folder that has one."""
     os.mkfifo(tmp_path / "pipe")
     (tmp_path / "settings").write_text("x")
-    paths = [tmp_path, tmp_path / "settings", tmp_path / "pipe", Path("/proc")]
-    assert list(map(folders.kind_of, paths)) == ["folder", "file", "special", "special"]
+    paths = [tmp_path, tmp_path / "settings", tmp_path / "pipe", Path("/proc"), Path("/")]
+    assert list(map(folders.kind_of, paths)) == ["folder", "file", "special", "special", "special"]

@@ -56,6 +56,8 @@ class ApplicationCopy(Application):
 
         self.gate = gate
         """The id of a container in all its networks."""
+        self.has_data = False
+        """Whether it has any data of the original."""
         self.originals: Mapping[str, ContainerDetails] = {}
         """The running containers whose data it has."""
         self.find_gaps: Callable[[], Sequence[str]] = list

@@ -20,7 +20,7 @@ from straybit.targets.compose.copying.filling import PidFile, list_pid_files
 from straybit.targets.compose.copying.project import Concessions, CopyProject
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.settling import Settling
-from straybit.targets.compose.copying.ways_out import find_ways_out, with_borrowers
+from straybit.targets.compose.copying.ways_out import with_borrowers
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.errors import StartError
 from straybit.waiting import waiting_for
@@ -48,19 +48,7 @@ class CopyStarter:
         self._said: set[str] = set()
         self._pid_files = set(list_pid_files(seed))
         self._has_tried_empty = False
-        left_out = dict(self._find_ways_out()) if is_sealed else {}
-        self._concessions = Concessions(
-            left_out=with_borrowers(left_out, self._services), why_empty=seed.why_empty
-        )
-
-    def _find_ways_out(self) -> Iterator[tuple[str, str]]:
-        for name, service in self._services.items():
-            reasons = [*find_ways_out(service), self.seed.plan.ways_out.get(name)]
-            if reason := next(filter(None, reasons), ""):
-                yield name, f"{reason}, so it could get out of the copy"
-        for name in self._original.wanted:
-            if name not in self._services:
-                yield name, "the compose file does not have it"
+        self._concessions = Concessions(left_out=seed.left_out, why_empty=seed.why_empty)
 
     def _say_once(self, line: str) -> None:
         if line not in self._said:

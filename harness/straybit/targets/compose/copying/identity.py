@@ -28,6 +28,11 @@ class Identity:
     addresses: Mapping[str, str] = field(default_factory=dict)
 
 
+def generated_host_name(id: str) -> str:
+    """Return the host name that the engine gives to a container which has chosen none."""
+    return id[:12]
+
+
 def give_identities(
     application: ContainerGroup, guardian: Guardian, identities: Mapping[str, Identity]
 ) -> None:
@@ -55,7 +60,7 @@ def give_identities(
 
 def _request(old: Mapping[str, Any], identity: Identity) -> dict[str, Any]:
     config = dict(old["Config"])
-    is_generated = old["Id"].startswith(config["Hostname"])
+    is_generated = config["Hostname"] == generated_host_name(old["Id"])
     if old["HostConfig"]["NetworkMode"].startswith("container:"):
         config |= {"Hostname": "", "ExposedPorts": None}  # these belong to that container
     elif is_generated:

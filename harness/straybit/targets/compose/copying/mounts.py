@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
+from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.description.links import Model
@@ -96,7 +97,7 @@ def _anonymous_uses(name: str, container: ContainerDetails) -> Iterator[Use]:
     for mount in container.mounts:
         if ANONYMOUS_NAME.fullmatch(mount.name):
             yield Use(
-                service=name.partition("#")[0],
+                service=service_of(name),
                 point=mount.destination.rstrip("/"),
                 source=Source(mount.name, is_volume=True),
                 is_writable=True,
@@ -206,6 +207,15 @@ class MountPlan:
             is_file=self._is_file(source),
             excluded=tuple(_relative(one, source) for one in inner),
         )
+
+    def needed(self, left_out: Collection[str]) -> list[Part]:
+        """Return the parts that any other service can see."""
+        mounted = [one.source for one in self.parts.values() if one.services.difference(left_out)]
+        return [
+            part
+            for source, part in self.parts.items()
+            if source in mounted or any(map(source.is_inside, mounted))
+        ]
 
     def share(self, part: Part) -> None:
         """Let all services read the original of a part, and none write to it."""

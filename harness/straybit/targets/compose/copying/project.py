@@ -29,7 +29,7 @@ from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.copying.blocked import blocked_hosts
 from straybit.targets.compose.copying.filling import Filling, PidFile
 from straybit.targets.compose.copying.gate import Gate
-from straybit.targets.compose.copying.identity import Identity, give_identities
+from straybit.targets.compose.copying.identity import Identity, generated_host_name, give_identities
 from straybit.targets.compose.copying.model import (
     CopyModel,
     Seal,
@@ -179,12 +179,13 @@ class CopyProject:
     def _identities(self, seal: Seal) -> Iterator[tuple[str, Identity]]:
         for name, container in self._original.containers.items():
             host_name = container.config.hostname
+            is_generated = host_name == generated_host_name(container.id)
             addresses = {
                 seal.networks[key]: move_addresses(address, seal.subnets)
                 for key, address in self._original.addresses_of(name).items()
                 if key in seal.networks and seal.subnets
             }
-            identity = Identity(host_name if container.id.startswith(host_name) else "", addresses)
+            identity = Identity(host_name if is_generated else "", addresses)
             if identity != Identity():
                 yield name, identity
 
@@ -232,6 +233,7 @@ class CopyProject:
             find_breaches=self._belongings.find_breaches,
         )
         self.application.left_out = self._concessions.left_out
+        self.application.has_data = self.has_data
         self.application.originals = self._original.running if self.has_data else {}
 
     def _facts_of(self, service: str) -> ServiceFacts:

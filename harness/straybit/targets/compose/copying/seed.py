@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 
 from straybit.backends import clean_up_on_error
+from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError, find_engine
 from straybit.backends.containers.guardian import DockerCall, FolderRemoval, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
@@ -21,6 +22,7 @@ from straybit.targets.compose.copying.moment import Reading, await_rest
 from straybit.targets.compose.copying.mounts import MountPlan, Part, Source, list_uses
 from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.sources import existing_volumes, open_sources
+from straybit.targets.compose.copying.ways_out import find_ways_out, with_borrowers
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
@@ -76,6 +78,8 @@ class Seed:
         self.layer_traces: dict[str, Traces] = {}
         self.missing: set[Source] = set()
         """The sources that the engine does not have."""
+        self.left_out: dict[str, str] = {}
+        """The services that no copy can have, each with the reason."""
         self.why_empty = ""
         """Why it lacks the data, if it does."""
         self._hints = hints
@@ -110,7 +114,7 @@ class Seed:
             folder=original.application.folder,
         )
         if not (candidates or original.containers):
-            self.plan, self.missing = plan({}), set(sources)
+            self._follow(plan({}), missing=set(sources))
             return
 
         labels = {RUN: self.volume, OWNER: this_owner()}
@@ -123,14 +127,30 @@ class Seed:
                 source: agent.ask(protocol.InspectSource(name), SourceFacts)
                 for source, name in names.items()
             }
-            self.plan, self.missing = plan(facts), set(sources) - names.keys()
-            existing = [part for part in self.plan.parts.values() if part.source in names]
+            self._follow(plan(facts), missing=set(sources) - names.keys())
+            existing = [part for part in self.plan.needed(self.left_out) if part.source in names]
             self._choose([self._measure(agent, one, names[one.source]) for one in existing], agent)
             try:
                 self._copy_one_moment(agent)
             except VolumeRefusedError as error:
                 raise TargetError(f"The application cannot be copied: {error}.") from None
             self._find_traces(agent)
+
+    def _follow(self, plan: MountPlan, *, missing: set[Source]) -> None:
+        self.plan, self.missing = plan, missing
+        if self._is_sealed:
+            reasons = dict(self._find_ways_out())
+            self.left_out = with_borrowers(reasons, self.original.model["services"])
+
+    def _find_ways_out(self) -> Iterator[tuple[str, str]]:
+        services = self.original.model["services"]
+        for name, service in services.items():
+            reasons = [*find_ways_out(service), self.plan.ways_out.get(name)]
+            if reason := next(filter(None, reasons), ""):
+                yield name, f"{reason}, so it could get out of the copy"
+        for name in self.original.wanted:
+            if name not in services:
+                yield name, "the compose file does not have it"
 
     # -- what fits ---------------------------------------------------------------------------------
 
@@ -196,7 +216,8 @@ class Seed:
         self._guardian.set_undo("layers", [FolderRemoval(str(folder))])
         for number, (name, container) in enumerate(self.original.containers.items()):
             has_run = container.state.status != "created"
-            if has_run and name.partition("#")[0] in self.original.wanted:
+            service = service_of(name)
+            if has_run and service in self.original.wanted and service not in self.left_out:
                 file = folder / f"{number}.tar"
                 layer = LayerCopy(self._engine, container, file, max_bytes=max_bytes)
                 layer.update()

@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.backends.containers.reach import has_bridge_here
@@ -73,7 +74,7 @@ def _as_original(
     run: StoreRun[Any],
 ) -> StoreNode[Any]:
     container = originals[container_of(copy.name)]
-    service = container_of(copy.name).partition("#")[0]
+    service = service_of(copy.name)
     owner_id = container.host_config.network_mode.removeprefix("container:")
     owner = next((one for one in originals.values() if one.id == owner_id), container)
     places = owner.network_settings.networks.values()

@@ -255,7 +255,14 @@ class ComposeSystem(InstrumentedSystem):
 
     def restore_volumes(self) -> None:
         """Undo all faults of disks, and wait until the nodes work again. Raises BackendError."""
-        if not self.disks.restore():
+        try:
+            if not self.disks.restore():
+                return
+        except BackendError as error:
+            if self._services.copy is None:
+                raise
+            announce(f"{error} The next test gets a new copy.")
+            self.disks.is_spent = True
             return
         forget_earlier_trials(self.backend)
         if problems := self.await_restart(self.replacement_s):
@@ -274,7 +281,8 @@ class ComposeSystem(InstrumentedSystem):
         unless the whole application can be replaced instead.
         If so, and a trial `has_waited` for it in vain, only a start is worth another wait.
         """
-        if self.disks.is_spent:
+        copy = self._services.copy
+        if self.disks.is_spent or (copy and copy.has_data):  # a repair may not bring that back
             return False
         with suppress(BackendError, ProxyError):
             self.backend.links.reset()

@@ -93,6 +93,14 @@ def test_nested_folders_show_the_same_files():
     assert set(outer.excluded) == {"data", "data/db"}
 
 
+def test_what_only_a_left_out_service_mounts_is_not_read():
+    """It may be large, or never rest."""
+    agent = [bind("/srv/metrics", "/data"), bind("/srv/web/keys", "/keys")]
+    services = {"agent": {"volumes": agent}, "web": {"volumes": [bind("/srv/web", "/web")]}}
+    needed = plan_of({"services": services}).needed(["agent"])
+    assert {part.source.name for part in needed} == {"/srv/web", "/srv/web/keys"}
+
+
 @pytest.mark.parametrize(
     ("source", "facts", "leads_out"),
     [
