@@ -132,6 +132,25 @@ def test_a_layer_with_many_places_is_copied(project, copy_of):
     assert project.run("docker compose ps --quiet") == ""
 
 
+def test_a_read_only_container_with_a_secret_is_copied(project, copy_of):
+    """The folder of that secret is all that its layer has."""
+    (project.folder / "password").write_text("tulip\n")
+    secrets = {"password": {"file": "password"}}
+    project.write({"app": service(read_only=True, secrets=["password"])}, secrets=secrets, **COPY)
+    project.run("docker compose up --detach")
+    with copy_of():
+        assert project.run(f"{EXEC} app cat /run/secrets/password") == "tulip\n"
+
+
+def test_data_that_the_file_does_not_lead_to_is_named(project, copy_of):
+    """A variable has chosen its folder, and is not set now."""
+    project.write({"app": service(volumes=["${DATA:-./data}:/data", "./same:/same"])}, **COPY)
+    project.run("env DATA=./elsewhere docker compose up --detach")
+    with copy_of() as host:
+        (gap,) = host.describe_gaps()
+    assert gap.startswith(f"The data of app in {project.folder}/elsewhere is not tested")
+
+
 COUNTER = """
 import itertools, os, sys, time
 for number in itertools.count():
@@ -197,17 +216,18 @@ def test_a_stale_pid_file_does_not_cost_the_data(project, copy_of, folder):
 
 
 def test_data_that_it_rejects_is_named_as_not_tested(project, copy_of, caplog):
-    """The log says why. Its settings are still there."""
+    """The log says why. Its blocked call is not to blame, and its settings are still there."""
     (project.folder / "settings").mkdir()
     (project.folder / "settings" / "file").write_text("")
-    script = "[ -e /data/dirty ] && { echo unclean shutdown; exit 1; }; touch /data/dirty"
+    script = "getent hosts telemetry.example; [ -e /data/dirty ] && { echo unclean shutdown; exit 1; }; touch /data/dirty"
     app = service(script, volumes=["data:/data", "./settings:/settings"])
-    project.write({"app": app}, volumes={"data": {}}, **COPY)
+    description = {"x-straybit": {"copy": True, "healthy": {"app": "true"}}}
+    project.write({"app": app}, volumes={"data": {}}, **description)
     project.run("docker compose up --detach")
     await_file(project, "app", "/data/dirty")
     with copy_of() as host:
         project.run(f"{EXEC} app test -e /settings/file")
-        (gap,) = host.describe_gaps()
+        gap, _ = host.describe_gaps()
     assert gap == (
         "Your data is not tested, and the copy has started empty: app did not start with it."
     )
@@ -234,11 +254,11 @@ def test_too_much_data_is_named_as_not_tested(project, copy_of, monkeypatch):
 
 
 def test_fixed_addresses_move_with_their_network(project, copy_of):
-    """The original has the range, so the settings of the copy name another one."""
+    """The original has the range, so the settings of the copy name another of the same size."""
     project.write({"app": service()})
     project.run("docker compose create")
     (network,) = json.loads(docker("network", "inspect", f"{project.name}_default"))
-    subnet = network["IPAM"]["Config"][0]["Subnet"]
+    subnet = network["IPAM"]["Config"][0]["Subnet"].partition("/")[0] + "/24"
     project.run("docker compose down")
     address = str(IPv4Network(subnet)[9])
     services = {
@@ -250,6 +270,8 @@ def test_fixed_addresses_move_with_their_network(project, copy_of):
     project.run("docker compose up --detach")
     fetch = "import os, urllib.request as web; print(web.urlopen(os.environ['WEB']).status)"
     with copy_of():
+        own = project.run(f"{EXEC} app hostname -i").strip()
+        assert own.rpartition(".")[0] in project.run(f"{EXEC} app printenv WEB")
         assert address not in project.run(f"{EXEC} app printenv WEB")
         command = f'{EXEC} app python -c "{fetch}"'
         assert LIVE.wait_until(lambda: project.run(command, exit_codes=[0, 1]) == "200\n", 20)

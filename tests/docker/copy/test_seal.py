@@ -104,7 +104,8 @@ def test_a_service_that_needs_a_blocked_host_is_no_reason_to_refuse(project, cop
     write(project, {"db": REDIS, "sync": WEB | {"healthcheck": unhealthy}})
     with copy_of() as host:
         assert host.names() == ["db"]
-        assert "sync is left out of the copy: it fails without api.example." in host.describe_gaps()
+        reason = "it failed after a blocked call to api.example"
+        assert f"sync is left out of the copy: {reason}." in host.describe_gaps()
 
 
 def test_a_mistake_in_the_plan_starts_nothing(project, copy_of, monkeypatch):

@@ -127,3 +127,15 @@ def test_a_job_with_a_way_out_is_refused(project):
         output = project.run(PYTEST, exit_codes=[1])
     assert f"the copy has no service 'job': it mounts {socket_path}" in output
     assert not leftovers(project)
+
+
+def test_a_folder_that_is_shared_with_the_original_is_not_emptied(project):
+    """No service can write to this volume, so the copy has the user's own."""
+    describe(project)
+    project.run("docker compose run --rm job sh -c 'echo precious >/archive/old'")
+    text = project.compose_file.read_text().replace("archive:/archive", "archive:/archive:ro")
+    project.compose_file.write_text(text.replace('["/backups", "/archive"]', '"/archive"'))
+    (project.folder / "test_backup.py").write_text(TEST.replace('"db"', '"db", keep_old=False'))
+
+    assert "that a service can write to" in project.run(PYTEST, exit_codes=[1])
+    assert "precious" in project.run("docker compose run --rm job cat /archive/old")

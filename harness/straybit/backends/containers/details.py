@@ -90,6 +90,7 @@ class HostConfig(_Record, frozen=True):
     pid_mode: str = ""
     ipc_mode: str = ""
     auto_remove: bool = False
+    readonly_rootfs: bool = False
     restart_policy: RestartPolicy = RestartPolicy()
     port_bindings: dict[str, tuple[HostPort, ...]] = {}
     tmpfs: dict[str, str] = {}

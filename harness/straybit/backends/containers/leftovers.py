@@ -24,6 +24,9 @@ Engine 20.10 can report this for an unused network until the engine is restarted
 BEING_REMOVED = "already in progress"
 """Part of the engine's error message for a container that it is removing by itself."""
 
+_PASSING = (IN_USE, BEING_REMOVED, "volume is in use")
+"""The errors that may pass. A seed is in use until another guardian has removed its copy."""
+
 REMOVAL_TIMEOUT_S = 120
 """Time limit for one removal.
 
@@ -132,7 +135,7 @@ def _remove_volume(engine: Engine, name: str) -> None:
 
 
 @retry(
-    retry=retry_if_result(lambda error: IN_USE in error or BEING_REMOVED in error),
+    retry=retry_if_result(lambda error: any(part in error for part in _PASSING)),
     stop=stop_after_attempt(MAX_ATTEMPTS),
     wait=wait_exponential(multiplier=0.05, max=1),
     retry_error_callback=lambda state: state.outcome and state.outcome.result(),

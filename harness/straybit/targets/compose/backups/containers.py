@@ -9,7 +9,6 @@ from typing import Any
 
 from straybit.backends.containers.containers import ONE_OFF, service_of
 from straybit.backends.containers.covers import CONFINEMENT
-from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.succession import SUBSTITUTES
@@ -43,11 +42,19 @@ class DrillContainers:
                 else f"the compose file has no service {service!r}"
             )
 
-    def details_of(self, name: str) -> ContainerDetails:
-        """Return a container of a service. For a job, that never starts."""
-        return self._copy.engine.inspect(self._id_of(name), f"{name} cannot be inspected")
+    def volumes_of(self, name: str) -> dict[str, str]:
+        """Return the copy's own volume at each mount point. A read-only one may be the user's."""
+        id = self._id_of(name)
+        self._copy.require_separation(id)
+        volumes = {}
+        for mount in self._copy.engine.inspect(id, f"{name} cannot be inspected").mounts:
+            is_own = mount.is_writable or mount.name in self._disks.created.names
+            if mount.type == "volume" and is_own:
+                volumes[mount.destination.rstrip("/")] = mount.name
+        return volumes
 
     def _id_of(self, name: str) -> str:
+        """A job gets a container that never starts."""
         if name in self._services.details:
             return self._services.id_of(name)
         if name not in self._templates:

@@ -126,8 +126,8 @@ class ContainerDrill:
         for name in self._containers:
             mounts = scope.mounts.get(name, {})
             data_points[name] = {point for point, volume in mounts.items() if volume}
-        containers = {name: self._drill_containers.details_of(name) for name in self._involved}
-        return StoreFolders(containers, data_points, self._hint.folders)
+        volumes = {name: self._drill_containers.volumes_of(name) for name in self._involved}
+        return StoreFolders(volumes, data_points, self._hint.folders)
 
     def _move_backups_to_private_disk(self) -> None:
         with waiting_for("the backups to move to a private disk"):

@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.history.backup import FolderChange
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
@@ -29,8 +28,9 @@ class _Folder(NamedTuple):
 
 
 class StoreFolders:
-    """`paths` are folders in some `containers`. Their volumes outlast a disaster.
+    """`paths` are folders, whose volumes outlast a disaster.
 
+    `volumes` has those of each container, by their mount points.
     `data_points` has the mount points at which each node may keep data.
     Methods raise VolumeRefusedError and EngineError.
     """
@@ -39,11 +39,11 @@ class StoreFolders:
 
     def __init__(
         self,
-        containers: Mapping[str, ContainerDetails],
+        volumes: Mapping[str, Mapping[str, str]],
         data_points: Mapping[str, Collection[str]],
         paths: Sequence[str],
     ) -> None:
-        self._volumes = {name: _volumes_of(container) for name, container in containers.items()}
+        self._volumes = volumes
         located = [self._locate(path) for path in paths]
         self._backups = located[0][0] if located else None
         self._kept = {folder.volume for folders in located for folder in folders}
@@ -61,8 +61,8 @@ class StoreFolders:
                 folders.append(_Folder(path, volumes[point], path.removeprefix(point)))
         if not folders:
             raise VolumeRefusedError(
-                f"its `folder` {path} is in no volume or bind mount of {', '.join(self._volumes)}, "
-                "so the backup would be lost with its container"
+                f"its `folder` {path} is in no volume or bind mount of {', '.join(self._volumes)} "
+                "that a service can write to, so the backup would be lost with its container"
             )
         return folders
 
@@ -146,9 +146,3 @@ class StoreFolders:
         for volume in {volume for data in self._data.values() for volume in data.values()}:
             self.agent.do(protocol.EmptyFolder(volume))
         return losses
-
-
-def _volumes_of(container: ContainerDetails) -> dict[str, str]:
-    """Return the volume at each mount point. In a copy, every folder that is written is one."""
-    mounts = (mount for mount in container.mounts if mount.type == "volume")
-    return {mount.destination.rstrip("/"): mount.name for mount in mounts}

@@ -34,6 +34,7 @@ class ApplicationCopy(Application):
         find_breaches: FindBreaches,
     ) -> None:
         vars(self).update(vars(original))  # its folder, its description and its engine
+        self.original = original
         self.file = file
         self.project = model["name"]
         self.label = f"{PROJECT}={self.project}"

@@ -11,6 +11,7 @@ from functools import partial
 from straybit.backends.containers.forwarder import PortForwarder
 from straybit.backends.containers.route import HOST
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.links import Model, published_ports
 from straybit_faults.proxy.address import format_address
@@ -42,9 +43,10 @@ def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[Non
     A description that works in place expects its ports, and gets them unless the original runs.
     """
     of_compose = {"COMPOSE_FILE": str(copy.file), "COMPOSE_PROJECT_NAME": copy.project}
+    takes_ports = not (services.hints.copy or copy.original.summaries(*STARTED))
     with (
         _setting(of_compose | copy_addresses(services)),
-        nullcontext() if services.hints.copy or copy.originals else _on_original_ports(services),
+        _on_original_ports(services) if takes_ports else nullcontext(),
     ):
         yield
 

@@ -47,8 +47,12 @@ class CopyStarter:
         self._say = say
         self._said: set[str] = set()
         self._pid_files = set(list_pid_files(seed))
+        self._begin(may_call=())
+
+    def _begin(self, *, may_call: Collection[str]) -> None:
+        self._may_call = may_call
         self._has_tried_empty = False
-        self._concessions = Concessions(left_out=seed.left_out, why_empty=seed.why_empty)
+        self._concessions = Concessions(left_out=self.seed.left_out, why_empty=self.seed.why_empty)
 
     def _say_once(self, line: str) -> None:
         if line not in self._said:
@@ -57,6 +61,8 @@ class CopyStarter:
 
     def start(self, hints: Hints, guardian: Guardian) -> CopyProject:
         """Return a copy that runs. The caller must close it."""
+        if hints.may_call != self._may_call:  # a service may fail only without those hosts
+            self._begin(may_call=hints.may_call)
         while True:
             self._require_described(hints)
             project = CopyProject(
@@ -129,16 +135,16 @@ class CopyStarter:
             return replace(now, pid_files=stale.union(now.pid_files))
 
         now = replace(now, pid_files=[one for one in now.pid_files if one not in stale])
-        if callers := services.intersection(blocked):
-            reasons = {one: f"it fails without {list_hosts(blocked[one])}" for one in callers}
-            return None if callers & set(needed) else self._without(reasons, now)
+        is_needed = not services.isdisjoint({*needed, *self._original.stores})
+        if not is_needed and (callers := services.intersection(blocked)):
+            reason = "it failed after a blocked call to {}".format
+            return self._without({one: reason(list_hosts(blocked[one])) for one in callers}, now)
         if project.has_data and not self._has_tried_empty:
             self._has_tried_empty = True
             return replace(now, why_empty=f"{', '.join(sorted(services))} did not start with it")
 
         # The data was not the cause.
         now = replace(now, why_empty=self.seed.why_empty)
-        is_needed = not services.isdisjoint({*needed, *self._original.stores})
         if is_needed or not self._original.running or self._list_left_out():
             return None
         return self._without(dict.fromkeys(services, "it does not start in a copy"), now)
@@ -174,6 +180,7 @@ class CopyStarter:
         lines = [*self._list_left_out(), *self._describe_pid_files()]
         if why := self._concessions.why_empty:
             lines.append(f"Your data is not tested, and the copy has started empty: {why}.")
+        lines += self._original.describe_missed_mounts(project.wanted)
         if self._is_sealed:
             lines += _describe_blocked(project.blocked_hosts())
             subnets = self._original.subnets.values()

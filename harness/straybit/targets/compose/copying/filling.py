@@ -78,6 +78,8 @@ class Filling:
         self._fill(anonymous)
 
         for name in self.seed.layers.keys() & containers.keys():
+            if containers[name].host_config.readonly_rootfs:  # its layer has only mount points
+                continue
             service = service_of(name)
             points = [one.destination for one in containers[name].mounts]
             points += containers[name].host_config.tmpfs

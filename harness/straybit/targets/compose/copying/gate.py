@@ -82,7 +82,9 @@ class Gate:
             return old
         self._create(name, *_SEALED)
         reply = self._engine.ask(lambda api: api.inspect_network(name), "the copy has no network")
-        subnet: str = reply["IPAM"]["Config"][0]["Subnet"]
+        free = IPv4Network(reply["IPAM"]["Config"][0]["Subnet"])
+        # A rule for the old range, as in pg_hba.conf, must cover all of the new one.
+        subnet = str(next(free.subnets(new_prefix=max(free.prefixlen, IPv4Network(old).prefixlen))))
         self._guardian.do(DockerCall(("network", "rm", name)))
         self._create(name, *_SEALED, *_range_options(subnet))
         return subnet

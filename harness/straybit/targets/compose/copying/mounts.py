@@ -14,7 +14,7 @@ from pathlib import PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
 from straybit.backends.containers.containers import service_of
-from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.details import ContainerDetails, Mount
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.description.links import Model
 from straybit_faults.disk.copy_protocol import SourceFacts
@@ -48,6 +48,8 @@ class Use:
     key: str = ""
     """The name of its volume in the compose file."""
     container: str = ""
+    is_private: bool = False
+    """Whether it gives its source a label of SELinux that locks all other containers out."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,16 +83,40 @@ def list_uses(model: Model, containers: Mapping[str, ContainerDetails]) -> list[
     for name, service in model["services"].items():
         for mount in service.get("volumes") or ():
             if source := _source_of(mount, model):
-                key = mount["source"] if mount["type"] == "volume" else ""
-                is_writable = not mount.get("read_only")
-                point = _point_of(mount)
-                uses.append(
-                    Use(service=name, point=point, source=source, is_writable=is_writable, key=key)
-                )
+                uses.append(_use_of(name, mount, source))
     declared = {use.source for use in uses}
     for name, container in containers.items():
         uses += [use for use in _anonymous_uses(name, container) if use.source not in declared]
     return uses
+
+
+def _use_of(service: str, mount: Model, source: Source) -> Use:
+    return Use(
+        service=service,
+        point=_point_of(mount),
+        source=source,
+        is_writable=not mount.get("read_only"),
+        key=mount["source"] if mount["type"] == "volume" else "",
+        is_private=(mount.get("bind") or {}).get("selinux") == "Z",
+    )
+
+
+def find_other_mounts(service: Model, model: Model, container: ContainerDetails) -> Iterator[Mount]:
+    """Yield the mounts to which a container writes, and that the compose file no longer has."""
+    mounts = service.get("volumes") or ()
+    declared = {_point_of(one): one for one in mounts}
+    for mount in () if service.get("volumes_from") else container.mounts:
+        is_lasting = mount.type == "bind" or not ANONYMOUS_NAME.fullmatch(mount.name)
+        if not (mount.is_writable and mount.type in ("bind", "volume") and is_lasting):
+            continue
+        entry = declared.get(mount.destination.rstrip("/"), {})
+        if entry.get("type") == "bind":  # Docker Desktop gives the path a prefix
+            is_same = mount.source.rstrip("/").endswith(_path(entry["source"]).name)
+        else:
+            volume = (model.get("volumes") or {}).get(entry.get("source"), {})
+            is_same = volume.get("name") == mount.name
+        if not is_same:
+            yield mount
 
 
 def _anonymous_uses(name: str, container: ContainerDetails) -> Iterator[Use]:
@@ -166,6 +192,8 @@ class MountPlan:
         self._written = [source for source in storing if self._is_written(source)]
         copied = list(filter(self._is_copied, storing))
         self.parts = {one: self._part_of(one, number, copied) for number, one in enumerate(copied)}
+        self.with_settings: set[Source] = set()
+        """The parts that are known to have files, but no data of a store."""
         self.special_uses = [use for use in uses if self._stores_nothing(use.source)]
         """The mounts of sockets and devices, which stay as they are."""
 
@@ -192,6 +220,8 @@ class MountPlan:
         """The engine would create a source that is missing."""
         facts = self._facts.get(source)
         if facts is None or facts.has_socket or source in self._written:
+            return True
+        if any(use.is_private for use in self._uses[source]):
             return True
         overlaps = any(source.is_inside(one) or one.is_inside(source) for one in self._written)
         return overlaps and not self._is_file(source)
@@ -247,7 +277,8 @@ class MountPlan:
         """The project's folder is mounted for its code. Sharing a store's disk would cost tests."""
         is_project = outer.source == self._folder or self._folder.is_inside(outer.source)
         is_of_store = any(use.is_writable and use.service in self._stores for use in part.uses)
-        return not part.is_file and part.source in self._facts and not (is_project and is_of_store)
+        is_hidden = is_project and is_of_store and part.source not in self.with_settings
+        return not part.is_file and part.source in self._facts and not is_hidden
 
 
 def _relative(inner: Source, outer: Source) -> str:

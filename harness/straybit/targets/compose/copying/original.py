@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any
@@ -16,6 +16,7 @@ from straybit.chaos.errors import TargetError
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.programs import command_lines, guess_store
+from straybit.targets.compose.copying.mounts import find_other_mounts
 from straybit.targets.compose.copying.ways_out import lenders_of
 from straybit.targets.compose.description.links import Model
 
@@ -167,10 +168,17 @@ class Original:
             if value and _unescaped(value) != actual.get(name):
                 yield f"value of {name}"
                 break
-        declared = self.model.get("volumes") or {}
-        keys = [mount.get("source") for mount in settings.get("volumes") or ()]
-        if {declared[key]["name"] for key in keys if key in declared} - set(container.volumes):
-            yield "volume"
+
+    def describe_missed_mounts(self, services: Collection[str]) -> Iterator[str]:
+        """Yield a sentence for each place with data that the compose file does not lead to."""
+        for service in sorted(self.containers.keys() & self.model["services"].keys() & {*services}):
+            settings = self.model["services"][service]
+            for mount in find_other_mounts(settings, self.model, self.containers[service]):
+                yield (
+                    f"The data of {service} in {mount.name or mount.source} is not tested, "
+                    f"because the compose file no longer mounts that at {mount.destination}. "
+                    "If a variable chooses it, set that."
+                )
 
 
 def _unescaped(value: object) -> str:

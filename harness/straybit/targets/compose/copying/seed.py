@@ -185,6 +185,7 @@ class Seed:
                     raise TargetError(f"{largest} cannot be copied: {self.why_empty}.") from None
                 self.why_empty += f". The copy of {largest} is empty, too"
         self.parts = parts
+        self.plan.with_settings = {one.part.source for one in parts if one.size and not one.is_data}
 
     def _share_largest(self, parts: list[SeededPart], max_bytes: int) -> list[SeededPart]:
         """Return the parts that are still to be copied."""

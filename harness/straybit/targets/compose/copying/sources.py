@@ -18,8 +18,10 @@ _MISSING = "source path does not exist: "
 
 def start_copy_agent(image: str, mounts: Iterable[str], labels: Mapping[str, str]) -> AgentProcess:
     """Start the agent with these options of `docker run`."""
+    # With SELinux, a folder may be open to only one container.
+    options = [*CONFINEMENT, "--security-opt=label=disable", *mounts]
     program = ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.copy_agent"]
-    return AgentProcess([*CONFINEMENT, *mounts, *program], labels)
+    return AgentProcess([*options, *program], labels)
 
 
 def read_only(source: Source, name: str) -> str:

@@ -93,6 +93,23 @@ def test_nested_folders_show_the_same_files():
     assert set(outer.excluded) == {"data", "data/db"}
 
 
+def test_the_project_shows_the_settings_of_a_store():
+    """They are the application's migrations, too."""
+    db = {"volumes": [bind("/shop/migrations", "/initdb")]}
+    plan = plan_of(
+        {"services": {"app": {"volumes": [bind("/shop", "/app")]}, "db": db}}, (), ["db"]
+    )
+    plan.with_settings = {Source("/shop/migrations", is_volume=False)}
+    assert "/app/migrations" in [mount["target"] for mount in plan.mounts_of("app", {})]
+
+
+def test_a_private_label_is_not_put_on_the_original():
+    """With SELinux, the user's container could no longer read its own settings."""
+    mount = bind("/shop/conf", "/conf", read_only=True) | {"bind": {"selinux": "Z"}}
+    (copied,) = copy_of({"web": {"volumes": [mount]}})["services"]["web"]["volumes"]
+    assert copied["type"] == "volume"
+
+
 def test_what_only_a_left_out_service_mounts_is_not_read():
     """It may be large, or never rest."""
     agent = [bind("/srv/metrics", "/data"), bind("/srv/web/keys", "/keys")]
