@@ -43,7 +43,7 @@ class StoreFolders:
         data_points: Mapping[str, Collection[str]],
         paths: Sequence[str],
     ) -> None:
-        self._volumes = volumes
+        self._volumes = dict(volumes)
         located = [self._locate(path) for path in paths]
         self._backups = located[0][0] if located else None
         self._kept = {folder.volume for folders in located for folder in folders}
