@@ -81,4 +81,4 @@ def test_a_killed_run_leaves_no_new_volume(compose, engine, until):
         assert "started\n" in run.stdout
         used = mounted(engine)
         run.send_signal(signal.SIGKILL)
-    assert until(lambda: existing(used) == kept, timeout_s=60)
+    assert until(lambda: existing(used | kept) == kept, timeout_s=60)

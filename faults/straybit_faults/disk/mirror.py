@@ -18,6 +18,7 @@ import time
 from collections.abc import Collection
 from pathlib import Path
 
+from straybit_faults.disk import traces
 from straybit_faults.disk.folders import remove_entry
 from straybit_faults.disk.protocol import DiskError
 from straybit_faults.disk.snapshot import (
@@ -133,4 +134,11 @@ def _is_equal(source: Path, target: Path, status: os.stat_result) -> bool:
         return False
     if stat.S_ISLNK(status.st_mode):
         return source.readlink() == target.readlink()
-    return not stat.S_ISREG(status.st_mode) or has_same_bytes(source, target)
+    if not stat.S_ISREG(status.st_mode):
+        return True
+    return has_same_bytes(source, target) or all(map(_is_process_memory, (source, target)))
+
+
+def _is_process_memory(file: Path) -> bool:
+    with file.open("rb") as content:
+        return traces.is_process_memory(content.read(traces.HEADER_BYTES))

@@ -10,6 +10,10 @@ from pathlib import PurePosixPath
 MAX_FILE_BYTES = 256 * 1024
 """A larger file has no traces. The `nodes.conf` of a thousand Redis nodes is smaller."""
 
+HEADER_BYTES = 4
+_JVM_COUNTERS = bytes.fromhex("cafec0c0")
+"""The magic number of HotSpot's PerfData, in /tmp/hsperfdata_USER."""
+
 _ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\d)", re.ASCII)
 _PROCESS_ID = re.compile(rb"\s*[1-9]\d{0,6}\s*(?:\n|$)")
 
@@ -17,6 +21,14 @@ _PROCESS_ID = re.compile(rb"\s*[1-9]\d{0,6}\s*(?:\n|$)")
 def may_have_traces(path: str, size: int) -> bool:
     """Return whether a file is worth reading for the other functions."""
     return size <= MAX_FILE_BYTES and (_is_named_for_process(path) or path.endswith(".conf"))
+
+
+def is_process_memory(header: bytes) -> bool:
+    """Return whether a file is the shared memory of a process, which a crash makes worthless.
+
+    Every JVM updates one twenty times a second, and so would never rest.
+    """
+    return header.startswith(_JVM_COUNTERS)
 
 
 def _is_named_for_process(path: str) -> bool:

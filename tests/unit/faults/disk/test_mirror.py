@@ -77,6 +77,15 @@ def test_a_heartbeat_is_no_change(source):
     assert entries_of(source.with_name("target")) == entries_of(source)
 
 
+def test_the_counters_of_a_jvm_are_no_change(source):
+    """Many images keep /tmp in a volume."""
+    copy = mirror_of(source)
+    for count in (b"1", b"2"):
+        (source / "7").write_bytes(bytes.fromhex("cafec0c0") + count)
+        changed = copy.update()
+    assert changed is None
+
+
 def test_a_file_that_vanishes_during_a_pass_is_a_change(source, monkeypatch):
     """It is no error."""
     copy = mirror_of(source)

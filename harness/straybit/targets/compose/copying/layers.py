@@ -124,8 +124,7 @@ class LayerCopy:
 
     def _digest_archive(self) -> Iterator[tuple[str, str]]:
         for member, content in self._stored():
-            digest = hashlib.file_digest(content, "sha1").hexdigest() if content else ""  # type: ignore[arg-type]
-            yield f"/{member.name}", digest or member.linkname
+            yield f"/{member.name}", _digest(content) if content else member.linkname
 
     def find_traces(self, subnets: Collection[str]) -> Traces:
         """Return those among its files."""
@@ -163,6 +162,13 @@ class LayerCopy:
                 packed.seek(0)
                 failure = f"the files of {self._container.name} cannot be copied"
                 self._engine.ask(partial(_upload, id, packed), failure)
+
+
+def _digest(content: IO[bytes]) -> str:
+    header = content.read(traces.HEADER_BYTES)
+    if traces.is_process_memory(header):
+        return ""
+    return header.hex() + hashlib.file_digest(content, "sha1").hexdigest()  # type: ignore[arg-type]
 
 
 def _without_paths(headers: Mapping[str, str]) -> dict[str, str]:
