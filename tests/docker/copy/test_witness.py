@@ -143,6 +143,7 @@ def test_init_and_a_whole_suite_change_nothing(project):
     assert f"{KILL}_in_sessions FAILED" in output
     assert f"{POWER} PASSED" in output
     assert "compared 100 rows" in output
+    assert "sessions: the copy lacks your database db0, which was not on disk" in output
     assert not {"skipped", "error", "errors"} & set(
         output.splitlines()[-1].replace(",", "").split()
     )

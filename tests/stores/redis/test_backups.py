@@ -6,6 +6,7 @@ from .._live.backups import BACKUP, PASSES, RESTORE, SCRIPTS, Case, expect_cases
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
+SET_KEY = 'cluster.exec("db", "redis-cli set greeting hello")'
 PUT_BACK = "cp /backups/dump.rdb /data"
 
 
@@ -28,13 +29,14 @@ def test_a_copy_must_wait_for_the_save(project):
             PUT_BACK,
             PASSES,
             says="compared 1 key",
-            before='cluster.exec("db", "redis-cli set greeting hello")',
+            before=SET_KEY,
         ),
         "bgsave": Case(
             "redis-cli bgsave; cp /data/dump.rdb /backups",
             PUT_BACK,
             "failed .* acknowledged writes are missing",
             says="`BGSAVE` returns before the file is written",
+            before=SET_KEY,
         ),
     }
     expect_cases(project, "db", cases)

@@ -12,9 +12,10 @@ from straybit.stores.own_data.comparison import Reading
 
 @dataclass(frozen=True)
 class VolatileData:
-    """The datasets that a crash empties, as the original has them."""
+    """The datasets that a crash empties, as the original has them, and its `other` datasets."""
 
     readings: Sequence[tuple[Dataset, Reading]] = ()
+    other: Sequence[Dataset] = ()
     why_unread: str = ""
 
 

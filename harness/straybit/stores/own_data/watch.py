@@ -40,7 +40,8 @@ def read_volatile(survey: StoreSurvey, connect: Connect) -> VolatileData:
     datasets = [dataset for dataset in survey.datasets if dataset.volatility]
     with closing(_Readers(list(survey.nodes), connect)) as readers:
         readings = [(one, readers.read(one, Sample(FEW_ITEMS))) for one in datasets]
-    return VolatileData(readings, survey.why_no_datasets)
+    other = [dataset for dataset in survey.datasets if not dataset.volatility]
+    return VolatileData(readings, other, survey.why_no_datasets)
 
 
 class OwnDataWatch:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from functools import cached_property
 from typing import Any
 
 from msgspec.structs import replace
 
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.checkers.data.own import name_datasets
 from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.workload.stores.pool import Connect
 from straybit.stores.catalog import driver_for
@@ -46,6 +47,8 @@ class DrivenData:
         self._seen: dict[str, Dataset] = {}
         """A dataset that one test has destroyed still counts for the next."""
         self._announced: set[str] = set()
+        self.gaps: list[str] | None = None
+        """After the first survey, a sentence for the data of the original that is not tested."""
         self.is_required = False
         """Whether a trial needs the watch, whatever the description says."""
 
@@ -60,16 +63,29 @@ class DrivenData:
 
     def with_original(self, survey: StoreSurvey) -> StoreSurvey:
         """Add the datasets that the copy lacks, since the original has them only in memory."""
-        if why := self._inherited.why_unread:
-            self._announce_once(
-                f"{survey.name}: straybit could not ask your own container for data that is only "
-                f"in memory ({why}). The copy lacks that, so it is not tested."
-            )
         names = {dataset.name for dataset in survey.datasets}
+        if self.gaps is None:  # later, a trial may have lost them
+            self.gaps = list(self._describe_gaps(survey))
+            for line in self.gaps:
+                self._announce_once(line)
         lost = [dataset for dataset, _ in self._inherited.readings if dataset.name not in names]
         if not lost:
             return survey
         return replace(survey, datasets=(*lost, *survey.datasets), new_dataset=None)
+
+    def _describe_gaps(self, survey: StoreSurvey) -> Iterator[str]:
+        if why := self._inherited.why_unread:
+            yield (
+                f"{survey.name}: straybit could not ask your own container for data that is only "
+                f"in memory ({why}). The copy lacks that."
+            )
+        names = {dataset.name for dataset in survey.datasets}
+        unsaved = [dataset for dataset in self._inherited.other if dataset.name not in names]
+        if unsaved and not (survey.why_no_datasets or survey.has_more_datasets):
+            yield (
+                f"{survey.name}: the copy lacks {name_datasets(unsaved)}, "
+                "which was not on disk when the copy was taken."
+            )
 
     def survey(self, away: Collection[str] = ()) -> StoreSurvey:
         """Ask the nodes, and announce what they do not tell."""

@@ -249,6 +249,10 @@ class DrivenStore:
             can_read_own_data=issubclass(self._driver, DatasetReader),
         )
 
+    def describe_gaps(self) -> list[str]:
+        """Return a sentence for the data of the original that a copy lacks."""
+        return self._data.gaps or []
+
     def new_store(self) -> Store:
         """Return it as the workloads use it. Its nodes must work."""
         settings = self.settings

@@ -138,6 +138,7 @@ class ComposeHost(TargetHost):
                 f"{', '.join(unchecked)}: nothing shows whether a store is used again after "
                 "a fault. Name such a service in `callers`, or in the `proxies` of its store."
             )
+        lines += [line for store in self.driven for line in store.describe_gaps()]
         return [*(services.copy.find_gaps() if services.copy else ()), *lines]
 
     def save_points(self) -> dict[str, str]:
