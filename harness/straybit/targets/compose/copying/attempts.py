@@ -16,7 +16,7 @@ from straybit.targets.compose.copying.blocked import (
     describe_outside_addresses,
     list_hosts,
 )
-from straybit.targets.compose.copying.filling import PidFile, list_pid_files
+from straybit.targets.compose.copying.filling import list_pid_files
 from straybit.targets.compose.copying.project import Concessions, CopyProject
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.settling import Settling
@@ -166,10 +166,8 @@ class CopyStarter:
         return [f"{name} is left out of the copy: {left_out[name]}." for name in names]
 
     def _describe_pid_files(self) -> Iterator[str]:
-        files: Collection[PidFile] = self._concessions.pid_files
-        for service in (
-            () if self._concessions.why_empty else sorted({one.service for one in files})
-        ):
+        files = () if self._concessions.why_empty else self._concessions.pid_files
+        for service in sorted({one.service for one in files}):
             paths = " and ".join(sorted(one.path for one in files if one.service == service))
             yield (
                 f"After a crash, {service} stays down: it did not start in the copy until "
