@@ -15,6 +15,7 @@ SERVER = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": PASSWORD}
 ADD_ORDERS = """cluster.exec("primary", [
     "psql", "-U", "shop", "-c", "CREATE TABLE IF NOT EXISTS orders AS SELECT generate_series(1, 500)"
 ])"""
+OLD_DUMP = 'cluster.exec("primary", "pg_dump -U shop -t orders -f /backups/all.sql")'
 
 DUMP = "pg_dump -f /backups/all.sql"
 LOAD = "psql -qf /backups/all.sql"
@@ -102,16 +103,26 @@ def test_dumps_that_lack_something(project):
             f"{DUMP} -T orders", LOAD, "failed .* your table .*orders is gone", before=ADD_ORDERS
         ),
         "without_rows": Case(
-            f"{DUMP} --exclude-table-data orders", LOAD, "failed .*orders has lost 500 of 500 rows"
+            f"{DUMP} --exclude-table-data orders",
+            LOAD,
+            "failed .*orders has lost 500 of 500 rows",
+            before=ADD_ORDERS,
         ),
-        "only_own_tables": Case(f"{DUMP} -t orders", LOAD, PASSES, says="were not checked"),
+        "only_own_tables": Case(
+            f"{DUMP} -t orders", LOAD, PASSES, says="were not checked", before=ADD_ORDERS
+        ),
         "only_an_old_file": Case(
             "pg_dump -h gone -f /dev/null; true",
             LOAD,
             "failed .* the backup wrote nothing to /backups",
-            before='cluster.exec("primary", "pg_dump -U shop -t orders -f /backups/all.sql")',
+            before=f"{ADD_ORDERS}\n{OLD_DUMP}",
         ),
-        "perhaps_an_old_file": Case("date >/backups/log", LOAD, "error INVALID .* keep_old=False"),
+        "perhaps_an_old_file": Case(
+            "date >/backups/log",
+            LOAD,
+            "error INVALID .* keep_old=False",
+            before=f"{ADD_ORDERS}\n{OLD_DUMP}",
+        ),
         "fails": Case(
             "pg_dump --wrong", LOAD, "failed", says="`backup` failed in job: exit code 1"
         ),
