@@ -43,7 +43,7 @@ FOREIGN = {
     "straybit.pytest_plugin.progress": "pytest",
     "straybit.pytest_plugin.recorder": "pytest",
     "straybit.pytest_plugin.reports": "pytest",
-    "straybit.pytest_plugin.sealing": "pytest",
+    "straybit.pytest_plugin.fault_names": "pytest",
     "straybit.pytest_plugin.screen": "pytest",
     "straybit.pytest_plugin.selection": "pytest",
     "straybit.pytest_plugin.suite_target": "pytest",

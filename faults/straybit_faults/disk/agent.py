@@ -85,7 +85,8 @@ class DiskAgent:
         return [file for file in regular_files(self._volumes, mounts) if file.inode not in watched]
 
     def _damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
-        self._snapshot.check_complete()
+        if request.needs_snapshot:
+            self._snapshot.check_complete()
         files = self._files(request.mounts)
         site = choose_site(files, request)
         number = next(self._numbers)

@@ -132,6 +132,7 @@ class DamageFile(_Request, frozen=True, kw_only=True):
 
     This hits every copy of the first needle that a matching file has, or else the byte at `offset`.
     The default `bit` is the lowest one that is 0.
+    Only the volumes of a copy, which is discarded, do without a snapshot.
     """
 
     mounts: NodeMounts
@@ -141,6 +142,7 @@ class DamageFile(_Request, frozen=True, kw_only=True):
     kind: Literal["flip", "zero", "truncate", "control"] = "flip"
     bit: int | None = None
     block_bytes: int = 0
+    needs_snapshot: bool = True
 
 
 class InspectFile(_Request, frozen=True):

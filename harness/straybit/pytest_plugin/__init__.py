@@ -10,7 +10,7 @@ from __future__ import annotations
 import random
 import re
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import ExitStack, closing
 from functools import cache
 from typing import TYPE_CHECKING, Any
@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import attempts, reports, summary, workers
+from straybit.pytest_plugin import attempts, reports, side_by_side, summary, workers
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
@@ -29,7 +29,7 @@ from straybit.pytest_plugin.reports import (
     ClusterTest,
 )
 from straybit.pytest_plugin.selection import SELECTION, Selection
-from straybit.pytest_plugin.suite_target import require_suite_target
+from straybit.pytest_plugin.suite_target import locate_target, require_suite_target
 
 if TYPE_CHECKING:
     from straybit.apps.scan.pytest.fixture import OwnLink
@@ -150,6 +150,14 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
         start_check(early_config)
 
 
+@pytest.hookimpl(wrapper=True)  # before xdist reads its options
+def pytest_cmdline_main(config: pytest.Config) -> Generator[None, object, object]:
+    """Let tests on copies run side by side."""
+    if _runs_tests(config):
+        side_by_side.choose_workers(config)
+    return (yield)
+
+
 @pytest.hookimpl(tryfirst=True, specname="pytest_configure")
 def pytest_configure_selection(config: pytest.Config) -> None:
     """Register `Selection` before pytest-split registers its hooks."""
@@ -162,6 +170,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(attempts, "straybit-attempts")
     config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(Progress(config), "straybit-progress")
+    side_by_side.register_worker(config)
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
     config.stash[SEED] = _choose_seed(str(seed))
@@ -271,14 +280,11 @@ def straybit_target(
     require_suite_target(pytestconfig, request.path)
     if name := setting(pytestconfig, "target"):
         from straybit.chaos.errors import TargetError  # noqa: PLC0415 - as above
-        from straybit.pytest_plugin import starting  # noqa: PLC0415 - as above
         from straybit.targets.start import find_target  # noqa: PLC0415 - as above
 
         try:
             if NAMED_TARGET not in pytestconfig.stash:
-                pytestconfig.stash[NAMED_TARGET] = find_target(
-                    starting.locate_target(pytestconfig, name)
-                )
+                pytestconfig.stash[NAMED_TARGET] = find_target(locate_target(pytestconfig, name))
         except TargetError as error:
             pytest.fail(f"--straybit-target: {error}", pytrace=False)
         return pytestconfig.stash[NAMED_TARGET]
@@ -467,11 +473,7 @@ def cluster(
         from straybit.targets.cluster import Overrides, cluster_of  # noqa: PLC0415 - slow, and only for other targets
 
         is_named = straybit_target is request.config.stash.get(NAMED_TARGET, None)
-        name = (
-            starting.locate_target(request.config, setting(request.config, "target"))
-            if is_named
-            else ""
-        )
+        name = locate_target(request.config, setting(request.config, "target")) if is_named else ""
         changed = _changed_settings(defences=straybit_defences, backend=straybit_backend)
         if str(straybit_slow_motion) not in ("auto", "1"):
             changed["slow-motion"] = str(straybit_slow_motion)
@@ -481,7 +483,7 @@ def cluster(
             straybit_target,
             name,
             straybit_seed,
-            needs_seal=starting.needs_seal(request.node),
+            item=request.node,
         )
         running = cluster_of(
             system,

@@ -38,6 +38,10 @@ class Attempts:
     """Why the current attempt has no verdict, if another one may follow."""
     needs_seal: bool = False
     """Whether an earlier attempt has shown that it needs a sealed copy."""
+    has_company: bool = False
+    """Whether other tests may run beside the current attempt."""
+    runs_alone: bool = False
+    """Whether their load may have spoiled an earlier one."""
     speed: ModelSpeed | None = None
     watch: StarvationWatch | None = None
     trials: Trials | None = None
@@ -50,7 +54,9 @@ class Attempts:
             return
         self.needs_seal |= invalid.retry is Retry.SEALED
         is_slower = self.speed is not None and self.speed.slow_down()
-        if is_slower or invalid.retry in (Retry.AGAIN, Retry.SEALED):
+        is_crowded = self.has_company and invalid.retry is not Retry.SEALED
+        self.runs_alone |= is_crowded
+        if is_slower or is_crowded or invalid.retry in (Retry.AGAIN, Retry.SEALED):
             self.why_again = invalid.reason
 
 
@@ -153,4 +159,6 @@ def _announce_attempt(item: pytest.Item, attempts: Attempts) -> None:
     what_follows = f"Attempt {len(attempts.earlier) + 1} of {MAX_ATTEMPTS}"
     if attempts.speed is not None and attempts.speed.factor > 1:
         what_follows += f", in slow motion by {attempts.speed.factor}"
+    if attempts.runs_alone:
+        what_follows = "It runs once more, alone"
     announce(f"{item.name} has no verdict: {attempts.why_again}. {what_follows}.")

@@ -6,7 +6,7 @@ Every pytest run imports this module, so it imports as little as possible.
 from __future__ import annotations
 
 import logging
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from typing import TYPE_CHECKING
 
@@ -17,7 +17,7 @@ from straybit.pytest_plugin.reports import CLUSTER_FIXTURE, CLUSTER_TEST
 
 if TYPE_CHECKING:
     from straybit.chaos.trial.trials import Trials
-    from straybit.pytest_plugin.screen import Screen
+    from straybit.pytest_plugin.screen import AnyScreen
 
 LOGGER = "straybit.targets"
 """It announces what straybit is about to do to a user's containers."""
@@ -34,7 +34,9 @@ class Progress(logging.Handler):
         super().__init__(logging.WARNING)
         self._config = config
         self._is_quiet = config.getoption("verbose", 0) < -1
-        self._screen: Screen | None = None
+        self._screen: AnyScreen | None = None
+        self.open_screen: Callable[[str], AnyScreen] = self._open_terminal
+        """Gets the name of the test whose status it will show, if any."""
         self._display = ExitStack()
         self._has_had_cluster = False
         config.stash[PROGRESS] = self
@@ -48,7 +50,7 @@ class Progress(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         """Print an announcement."""
-        self._write_line(record.getMessage())
+        self._write_line(record.getMessage(), is_announcement=True)
 
     def report_step(self, test: str, text: str) -> None:
         """Print a line about a part of a test, such as a round of a storm."""
@@ -64,24 +66,26 @@ class Progress(logging.Handler):
             _end_with_percentage(terminal)
             self.report_step(test, sentence)
 
-    def _write_line(self, line: str) -> None:
+    def _open_terminal(self, _: str) -> AnyScreen:
         from straybit.pytest_plugin.screen import Screen  # noqa: PLC0415 - as above
 
+        return Screen(self._config)
+
+    def _write_line(self, line: str, *, is_announcement: bool = False) -> None:
         if screen := self._screen:
-            screen.write_line(line)
+            screen.write_line(line, is_announcement=is_announcement)
         elif self._has_terminal:
-            with closing(Screen(self._config)) as screen:
-                screen.write_line(line)
+            with closing(self.open_screen("")) as screen:
+                screen.write_line(line, is_announcement=is_announcement)
 
     @contextmanager
     def _showing(self, name: str, stash: pytest.Stash) -> Iterator[None]:
-        from straybit.pytest_plugin.screen import Screen  # noqa: PLC0415 - as above
         from straybit.pytest_plugin.ticker import Ticker  # noqa: PLC0415 - as above
 
         def find_trials() -> Trials | None:
             return stash[CLUSTER_TEST].trials if CLUSTER_TEST in stash else None
 
-        with closing(Screen(self._config)) as screen, closing(Ticker(screen, name, find_trials)):
+        with closing(self.open_screen(name)) as screen, closing(Ticker(screen, name, find_trials)):
             self._screen = screen
             try:
                 yield

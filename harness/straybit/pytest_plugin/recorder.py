@@ -33,6 +33,7 @@ from straybit.pytest_plugin.reports import (
     UNREAD,
     USES_STRAYBIT,
 )
+from straybit.pytest_plugin.suite_target import locate_target
 from straybit.pytest_plugin.termination import TerminationHandler
 from straybit.quoting import gate
 from straybit.quoting.gate import quote_command
@@ -264,8 +265,6 @@ def _checksum_target(config: pytest.Config) -> int | None:
     """Return the CRC-32 of the compose file or description that the run names, if any."""
     if not (name := setting(config, "target")):
         return None
-    from straybit.pytest_plugin.starting import locate_target  # noqa: PLC0415 - slow
-
     try:
         return zlib.crc32(Path(locate_target(config, name)).read_bytes())
     except OSError:

@@ -7,15 +7,33 @@ import sys
 import threading
 import time
 from contextlib import ExitStack, nullcontext, suppress
-from typing import TextIO
+from typing import Protocol, TextIO
 
 import pytest
 from rich.console import Console, RenderableType
 
+from straybit.report.console.status import Status
+
 _ERASE_BELOW = "\x1b[J"
-_GO_BELOW = "\x1bD\x1bM\x1b7\r\n"
-"""Scroll if this is the last line, save the cursor, and go to the next line (VT100)."""
-_GO_BACK = "\x1b8"
+_DOWN, _UP = "\x1bD", "\x1bM"
+"""Going down scrolls at the last line (VT100)."""
+_SAVE_CURSOR, _GO_BACK = "\x1b7", "\x1b8"
+
+
+class AnyScreen(Protocol):
+    """A `Screen`, or that of another process. `silent_since` is the time of its last line."""
+
+    is_live: bool
+    silent_since: float
+
+    def write_line(self, line: str, *, is_announcement: bool = False) -> None:
+        """Print a line of its own. Other processes may have the same announcement."""
+
+    def show_status(self, status: Status, /) -> None:
+        """Replace the status."""
+
+    def close(self) -> None:
+        """Erase the status."""
 
 
 class Screen:
@@ -49,8 +67,8 @@ class Screen:
         copy = os.fdopen(descriptor, "w", encoding=stream.encoding, errors="replace")
         return self._cleanup.enter_context(copy)
 
-    def write_line(self, line: str) -> None:
-        """Print a line of its own."""
+    def write_line(self, line: str, *, is_announcement: bool = False) -> None:
+        """See AnyScreen."""
         with self._lock:
             self._erase_status()
             if self._terminal and not self._is_worker and self._writer.width_of_current_line:
@@ -61,18 +79,26 @@ class Screen:
             self._write(f"{line}\n")
             self.silent_since = time.monotonic()
 
-    def show_status(self, status: RenderableType) -> None:
-        """Replace the status by the first line of this one."""
+    def show_status(self, *statuses: RenderableType) -> None:
+        """Replace the status by the first line of each of these."""
         with self._lock, suppress(OSError):
-            columns = os.get_terminal_size(self._stream.fileno()).columns or self._writer.fullwidth
+            if not statuses:
+                self._erase_status()
+                return
+            columns, rows = os.get_terminal_size(self._stream.fileno())
             console = Console(
-                file=self._stream, width=columns - 1, no_color=not self._writer.hasmarkup
+                file=self._stream,
+                width=(columns or self._writer.fullwidth) - 1,
+                no_color=not self._writer.hasmarkup,
             )
-            with console.capture() as rendered:
-                console.print(status)
-            line = rendered.get().partition("\n")[0]
+            lines = []
+            for status in statuses[: max(1, rows - 1)]:
+                with console.capture() as rendered:
+                    console.print(status)
+                lines.append("\r\n" + rendered.get().partition("\n")[0])
             self._has_status = True
-            self._write(f"{_GO_BELOW}{line}{_ERASE_BELOW}{_GO_BACK}")
+            make_room = _DOWN * len(lines) + _UP * len(lines)
+            self._write(f"{make_room}{_SAVE_CURSOR}{''.join(lines)}{_ERASE_BELOW}{_GO_BACK}")
 
     def close(self) -> None:
         """Erase the status."""

@@ -18,10 +18,10 @@ from weakref import WeakKeyDictionary
 
 import pytest
 
-from straybit.apps.scan.pytest.options import dest
 from straybit.backends import BackendError
 from straybit.chaos.cluster import Clients, Cluster, keep_data, restore_volumes, with_workload
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError
+from straybit.chaos.faults.disaster import Disaster
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.starvation import StarvationWatch
 from straybit.chaos.workload.traffic import Traffic
@@ -29,8 +29,9 @@ from straybit.compat.classes import attach
 from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts, attempts_of
+from straybit.pytest_plugin.fault_names import uses_fault
 from straybit.pytest_plugin.reports import ClusterTest
-from straybit.pytest_plugin.sealing import has_disaster
+from straybit.pytest_plugin.side_by_side import WORKER
 from straybit.target import Backend, System, Target
 from straybit.targets.announce import announce
 from straybit.targets.reference import Topology
@@ -79,15 +80,6 @@ def check_model_settings(
         announce(sentence)
 
 
-def locate_target(config: pytest.Config, name: str) -> str:
-    """Look for a compose file that the configuration file names beside that file first."""
-    if config.inipath is not None and name == config.getini(dest("target")):
-        beside = config.inipath.parent / name
-        if beside.is_file():
-            return os.path.relpath(beside)
-    return name
-
-
 def needs_pytest_path(config: pytest.Config, name: str) -> bool:
     """Return whether the target `MODULE:ATTR` may have been found only through pytest's path."""
     package = name.partition(":")[0].partition(".")[0]
@@ -107,9 +99,9 @@ def get_system(
     name: str,
     seed: int,
     *,
-    needs_seal: bool = False,
+    item: pytest.Item,
 ) -> System:
-    """Return the running system of a target.
+    """Return the running system of a target, for a test.
 
     If it cannot start, fail the test with a one-line message.
     If its description is to blame, later tests fail in the same way without another attempt.
@@ -124,13 +116,21 @@ def get_system(
     mistakes = _MISTAKES.setdefault(systems, {})
     if name in mistakes:
         pytest.fail(mistakes[name], pytrace=False)
+    attempts = attempts_of(item)
+    needs_seal = attempts.needs_seal or uses_fault(item, Disaster)
+    copies = systems.shared(CopyStarters)
+    copies.keeper = worker = item.config.stash.get(WORKER, None)
+    if worker and attempts.runs_alone:
+        systems.stop_systems()  # an idle copy would still be a load for the others that wait
+        worker.await_others()
+    attempts.has_company = worker is not None and not attempts.runs_alone
     start = partial(
         start_reusable,
         resolved,
         name=name,
         seed=seed,
         skips_blanks=True,
-        copies=systems.shared(CopyStarters),
+        copies=copies,
         needs_seal=needs_seal,
     )
     fits = partial(ReusableSystem.fits, needs_seal=needs_seal)
@@ -138,8 +138,10 @@ def get_system(
         reusable: ReusableSystem = systems.get((key, seed), start, fits=fits)
     except (BackendError, TargetError) as error:
         reason = f"straybit_target: {error}"
+        if worker and attempts.has_company and worker.find_seed():  # another copy has started
+            attempts.consider(InvalidTrial(f"its copy did not start: {error}", retry=Retry.SLOWER))
         # A fixture's target may differ in each test, and other tests need no seal.
-        if name and isinstance(error, TargetError) and not needs_seal:
+        elif name and isinstance(error, TargetError) and not needs_seal:
             mistakes[name] = reason
     else:
         return reusable.system
@@ -196,11 +198,6 @@ def describe_host(test: ClusterTest, host: Backend) -> None:
         test.find_gaps = host.describe_gaps
     if isinstance(host, ProcessHost):
         test.folder = host.home
-
-
-def needs_seal(item: pytest.Item) -> bool:
-    """Return whether a test must run on a copy that reaches no host."""
-    return attempts_of(item).needs_seal or has_disaster(item)
 
 
 @contextmanager

@@ -40,6 +40,15 @@ class _SuiteConfig:
     target: str
 
 
+def locate_target(config: pytest.Config, name: str) -> str:
+    """Look for a compose file that the configuration file names beside that file first."""
+    if config.inipath is not None and name == config.getini(dest("target")):
+        beside = config.inipath.parent / name
+        if beside.is_file():
+            return os.path.relpath(beside)
+    return name
+
+
 def require_suite_target(config: pytest.Config, test_file: Path) -> None:
     """Fail the test if a configuration file that pytest has not read gives it another target."""
     if is_target_explicit(config):

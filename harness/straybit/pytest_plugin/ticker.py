@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from straybit.chaos.trial.trials import Trials
-from straybit.pytest_plugin.screen import Screen
+from straybit.pytest_plugin.screen import AnyScreen
 from straybit.quoting import gate
 from straybit.report.console.status import Status, describe_activity
 from straybit.waiting import Wait, current_wait
@@ -21,7 +21,9 @@ PLAIN_INTERVAL_S = 20.0
 class Ticker:
     """Runs until `close`. `find_trials` returns those of the test, once it has a cluster."""
 
-    def __init__(self, screen: Screen, name: str, find_trials: Callable[[], Trials | None]) -> None:
+    def __init__(
+        self, screen: AnyScreen, name: str, find_trials: Callable[[], Trials | None]
+    ) -> None:
         self._screen = screen
         self._name = name
         self._find_trials = find_trials

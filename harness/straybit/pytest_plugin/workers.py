@@ -1,6 +1,6 @@
 """Refuse `pytest -n` where several workers would need the same compose application.
 
-Only one run can use an application at a time. The fixture `cluster` checks this before it starts
+Only one run can work in place at a time. The fixture `cluster` checks this before it starts
 anything, since only then are the target and the environment known. xdist's controller turns
 the first refusal into a usage error.
 
@@ -48,17 +48,19 @@ def refuse_shared_application(item: pytest.Item, target: object) -> None:
 
     if isinstance(target, Topology):
         return
+    from straybit.targets.compose.description.copy_key import asks_for_copy  # noqa: PLC0415 - slow
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow
 
     file = target.file if isinstance(target, Compose) else target
     if not isinstance(file, str | Path) or _has_own_application(Path(file), worker):
         return
-    if not _may_run_elsewhere(item, worker["straybit_dist"]):
+    if asks_for_copy(Path(file)) or not _may_run_elsewhere(item, worker["straybit_dist"]):
         return
     message = gate.quote(
         f"straybit: `pytest -n` cannot run tests on {file}: its workers would share one "
-        "application, and break each other's trials. Run without -n, or split the suite over "
-        "CI jobs with pytest-split (--splits 3 --group 1), and merge their folders with "
+        "application, and break each other's trials. Test copies of it, with `copy: true` in "
+        "x-straybit. Or run with -n 0, or split the suite over CI jobs with "
+        "pytest-split (--splits 3 --group 1), and merge their folders with "
         '`straybit report`. See "Split a suite over several jobs" in docs/tutorial/ci.md.'
     )
     item.stash[_REFUSAL] = item.session.shouldstop = message

@@ -93,6 +93,11 @@ class Pool:
         """Mark the system for `key` as possibly damaged, so that `get` renews or replaces it."""
         self._possibly_damaged.add(key)
 
+    def stop_systems(self) -> None:
+        """Stop the running systems, and keep what they share."""
+        for key in list(self._running):
+            self._stop(key)
+
     def close(self) -> None:
         """Stop every system, oldest first.
 

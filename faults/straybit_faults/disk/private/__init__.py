@@ -1,4 +1,4 @@
-"""Private disks: file systems of straybit's own, which stand in for the volumes during a test.
+"""Private disks: file systems of straybit's own, which stand in for volumes.
 
 Theory of operation.
 

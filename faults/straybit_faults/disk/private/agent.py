@@ -47,6 +47,10 @@ class PrivateDiskAgent:
             case protocol.Sync():
                 for disk in self._disks.values():
                     disk.sync()
+            case protocol.ListFull():
+                return [volume for volume, disk in self._disks.items() if disk.loop.has_run_full()]
+            case protocol.MeasureCapacity():
+                return sum(disk.loop.size for disk in self._disks.values())
             case protocol.CutPower(volumes, tear_seed, is_control):
                 for volume in volumes:
                     self._disks[volume].cut_power(tear_seed=tear_seed, is_control=is_control)

@@ -22,6 +22,7 @@ from straybit_faults.disk.private import kernel
 from straybit_faults.disk.protocol import DiskError
 
 BLOCK_BYTES = 4096
+FULL_BELOW_BYTES = 4 * 2**20
 ATTACH_ATTEMPTS = 20
 RELEASE_TIMEOUT_S = 10.0
 RELEASE_POLL_S = 0.05
@@ -51,6 +52,8 @@ class LoopDisk:
 
     def __init__(self, images: Path, size: int, root: Path) -> None:
         self.root = root
+        self.size = size
+        self._is_filled = False
         self._image = os.open(images, os.O_TMPFILE | os.O_RDWR, 0o600)
         os.ftruncate(self._image, size - size % BLOCK_BYTES)
         _format(self._image)
@@ -102,6 +105,7 @@ class LoopDisk:
 
     def fill(self, free: int) -> int:
         """Reserve all but `free` bytes, and return how many are left. The image does not grow."""
+        self._is_filled = True
         self.commit()  # blocks that were freed count only after that
         with self.opened("ballast", os.O_WRONLY | os.O_CREAT) as ballast:
             blocks = os.fstatvfs(ballast).f_bavail
@@ -120,6 +124,12 @@ class LoopDisk:
         with self.opened("ballast", os.O_WRONLY) as ballast:
             os.ftruncate(ballast, 0)
             os.fsync(ballast)
+        self._is_filled = False
+
+    def has_run_full(self) -> bool:
+        """Return whether it is full without `fill`."""
+        with self.opened() as root:
+            return not self._is_filled and _free_bytes(root) < FULL_BELOW_BYTES
 
 
 def _free_bytes(fd: int) -> int:

@@ -69,6 +69,14 @@ class Sync(_Request, frozen=True):
     """Make everything on all disks durable."""
 
 
+class ListFull(_Request, frozen=True):
+    """Return the volumes whose disks are full, apart from those that `Fill` has filled."""
+
+
+class MeasureCapacity(_Request, frozen=True):
+    """Return how many bytes of the engine's disk all private disks can take."""
+
+
 class CutPower(_Request, frozen=True):
     """Lose all that is not synced on some disks, or, with a seed, only a part of it.
 
@@ -117,4 +125,6 @@ class Search(_Request, frozen=True):
 
 
 VolumeRequest = Fill | MakeRoom | Erase | Measure | Search
-PrivateRequest = CreateDisks | CoverVolumes | Sync | CutPower | VolumeRequest
+PrivateRequest = (
+    CreateDisks | CoverVolumes | Sync | ListFull | MeasureCapacity | CutPower | VolumeRequest
+)

@@ -43,12 +43,13 @@ PRIVILEGES = (
 
 
 class Covers(msgspec.Struct, frozen=True):
-    """`containers` are in the order in which they should start."""
+    """`containers` are in the order in which they should start. Those of a copy never do."""
 
     image: str
     volumes: tuple[str, ...]
     containers: tuple[str, ...] = ()
     by_links: bool = False
+    is_copy: bool = False
 
     def agent_arguments(self, engine: Engine) -> list[str]:
         """Return the last arguments of `docker run`; none if all volumes are gone."""
@@ -78,8 +79,10 @@ def uncover(engine: Engine, label: str) -> None:
     users = ask_docker(["ps", "--format={{.Names}}", *filters]).split()
     in_order = tuple(dict.fromkeys([*covers.containers, *users]))
     if running := set(ask_docker(["ps", "--format={{.Names}}"]).split()).intersection(in_order):
-        ask_docker(["stop", *running])
+        ask_docker(["stop", *(["-t", "0"] if covers.is_copy else []), *running])
     if arguments := covers.agent_arguments(engine):
         ask_docker(["run", "--rm", *arguments, UNCOVER], what="the private disks cannot be removed")
+    if covers.is_copy:
+        return
     if errors := revive(engine, Revival(running=in_order)):
         raise EngineError("; ".join(errors))

@@ -4,6 +4,7 @@ That is the longest gap between two acknowledgements of a store, through whichev
 A shard that a fault has hit also counts by itself, because the others would hide its outage.
 So does each of the user's proxies. A write that was later lost is no success.
 While the workload pauses, nobody knows whether a write would succeed.
+The time for which straybit keeps nodes down to work on their disks is no outage of theirs.
 """
 
 from __future__ import annotations
@@ -52,9 +53,10 @@ def find_outages(history: TrialHistory) -> list[Outage]:
     for store in write_logs(history):
         writes = sorted(store.writes, key=attrgetter("began"))
         lost = _find_lost(history, store)
+        servers = set(store.layout.writers).difference(store.layout.proxies)
         for nodes in _groups_of_writers(history, store):
             if own := [write for write in writes if write.node in nodes]:
-                outages += _find_gaps(history, own, nodes, lost)
+                outages += _find_gaps(history, own, nodes, lost, servers=servers)
     return outages
 
 
@@ -88,6 +90,8 @@ def _find_gaps(
     writes: Sequence[Operation],
     nodes: tuple[str, ...],
     lost: Collection[str],
+    *,
+    servers: set[str],
 ) -> Iterator[Outage]:
     last_attempt = max(history.start, writes[-1].began)
     reverted = last_attempt if history.reverted is None else history.reverted
@@ -98,18 +102,41 @@ def _find_gaps(
     pauses.sort()
 
     kept = (write for write in writes if write.is_ok and write.key not in lost)
-    successes = sorted(write.ended for write in kept if write.ended > history.start)
-    marks = [history.start, *successes, math.inf]
-    for began, next_success in itertools.pairwise(marks):
+    successes = sorted((write.ended, write.node) for write in kept if write.ended > history.start)
+    marks = [(history.start, ""), *successes, (math.inf, "")]
+    for (began, _), (next_success, node) in itertools.pairwise(marks):
         ended = end if next_success == math.inf else next_success
         inside = [(since, until) for since, until in pauses if since < ended and until > began]
         # After a recovery, the workload rightly rests while its data is read.
         is_vague = any(since < reverted for since, _ in inside)
+        own = _find_own_time(history, began, ended, {node} & servers or servers)
         for since, until in _without(began, ended, inside):
-            seconds = max(0.0, until - since)
-            yield Outage(seconds, ended - began if is_vague else seconds, since, nodes)
+            seconds = _net_s(since, until, own)
+            yield Outage(seconds, _net_s(began, ended, own) if is_vague else seconds, since, nodes)
         if ended >= end:  # a write that hangs may outlast all other attempts
             return
+
+
+def _find_own_time(
+    history: TrialHistory, began: float, ended: float, resumers: set[str]
+) -> list[tuple[float, float]]:
+    """Return when straybit's work prolonged a gap, which one of the `resumers` has ended.
+
+    If another node has taken over, it may have needed all that time.
+    """
+    spans, held = [], set[str]()
+    for period in history.faults:
+        if period.is_slow_to_apply and period.ended is not None and began < period.ended <= ended:
+            held.update(period.services)
+            spans.append((period.began, period.applied))
+            spans.append((period.ended if period.due is None else period.due, period.ended))
+    return sorted(spans) if resumers <= held else []
+
+
+def _net_s(began: float, ended: float, spans: Sequence[tuple[float, float]]) -> float:
+    """Return the length of a period without these spans, which are in order and may overlap."""
+    parts = _without(began, ended, spans)
+    return sum(max(0.0, min(until, ended) - since) for since, until in parts)
 
 
 def _find_pauses(

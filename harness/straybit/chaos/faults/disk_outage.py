@@ -28,7 +28,7 @@ class DiskEvent(ABC):
 class DiskOutage(Fault):
     """One node's part in an event. Each has its own, since each needs its own symptom."""
 
-    is_outage = halts = needs_trial = needs_preparation = True
+    is_outage = halts = is_slow_to_apply = needs_trial = needs_preparation = True
 
     def __init__(self, event: DiskEvent, node: str) -> None:
         self.services = (node,)

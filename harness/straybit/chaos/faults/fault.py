@@ -41,6 +41,8 @@ class Fault(ABC):
     """Whether `services` do not run, so that a restart ends it."""
     is_crash = False
     """Whether `services` lose their memory without warning, so that the moment matters."""
+    is_slow_to_apply = False
+    """Whether `services` are down while straybit works on something that would take no time."""
     only_delays = False
     """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
     is_control = False
@@ -193,6 +195,12 @@ class FaultLog:
             self.periods.append(period)
         return periods
 
+    def mark_due(self, faults: Iterable[Fault]) -> None:
+        """Note that these only go on because straybit waits for evidence of them."""
+        for fault in filter(self.active.__contains__, faults):
+            if self.active[fault].due is None:
+                self.active[fault].due = self._clock.now()
+
     def revert(self, fault: Fault, *, wait: bool = False) -> None:
         """End a fault, unless it has ended. The time that this takes is part of the recovery."""
         if fault in self.active:
@@ -276,6 +284,7 @@ def _period_of(fault: Fault, began: float) -> FaultPeriod:
         links=fault.links,
         is_disruptive=fault.is_disruptive,
         is_outage=fault.is_outage,
+        is_slow_to_apply=fault.is_slow_to_apply,
         only_delays=fault.only_delays,
         is_momentary=fault.comes_last or fault.ends_at_once,
     )

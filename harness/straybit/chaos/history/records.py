@@ -54,6 +54,9 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     only_delays: bool = False
     is_momentary: bool = False
     """Whether a trial does not hold it during its block."""
+    is_slow_to_apply: bool = False
+    due: float | None = None
+    """When it would have ended, had straybit not waited for evidence of it."""
     receipts: tuple[Receipt | str, ...] = ()
     why_missed: str = ""
     """Why there is no receipt."""

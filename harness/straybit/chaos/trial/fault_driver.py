@@ -55,6 +55,7 @@ class FaultDriver:
 
     def _end_early(self, faults: Sequence[Fault]) -> None:
         """End faults inside the block, after a last chance for their receipts and symptoms."""
+        self._log.mark_due(faults)
         if any(fault.links for fault in faults):
             self._messages.wait_delivered(self._system.sent_within_s)
         self._await_evidence(faults)
@@ -232,6 +233,7 @@ class FaultDriver:
         while changes := [fault for fault in self._pending() if fault.changes_members]:
             self._change_members(changes[0], wait=True)
         self._apply(self._pending())
+        self._log.mark_due(self._steps.faults)
         self._await_symptoms()
 
     def _await_symptoms(self) -> None:

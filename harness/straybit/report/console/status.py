@@ -22,16 +22,19 @@ BAR_WIDTH = 8
 
 @dataclass(frozen=True)
 class Status:
-    """A wait during an `activity`, as plain text or for rich."""
+    """A wait during an `activity`, as plain text or for rich. Among others, it has a `test`."""
 
     activity: str
     wait: Wait
     waited_s: float
+    test: str = ""
 
     @property
     def _text(self) -> str:
         text = f"waiting for {self.wait.what}" if self.wait.what else "running"
-        return gate.quote(f"{text} ({self.activity})" if self.activity else text)
+        if self.activity:
+            text += f" ({self.activity})"
+        return gate.quote(f"{self.test}: {text}" if self.test else text)
 
     @property
     def _time(self) -> str:

@@ -112,8 +112,10 @@ class ClusterSupply:
         self._save_volumes()
 
     def undo_bit_rot(self) -> None:
-        """Put back the volumes, and wait for their nodes."""
+        """Put back the volumes, and wait for their nodes; or replace a copy."""
         restore_volumes(self.cluster)
+        if self.system.disks.is_spent:
+            self.renew()
         self._save_volumes()
 
     def accept_known_damage(self) -> bool:

@@ -29,7 +29,7 @@ from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.mounts import explain_missing_mounts
-from straybit.targets.compose.disks.private_disks import refuse_left_disks
+from straybit.targets.compose.disks.private_disks import PrivateDisks, refuse_left_disks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 from straybit.targets.compose.disks.volumes import unmounted
 from straybit.targets.compose.errors import StartError
@@ -45,6 +45,8 @@ class Launched:
     guardian: Guardian
     created: ownership.CreatedVolumes = field(default_factory=ownership.CreatedVolumes)
     was_running: bool = False
+    private_disks: PrivateDisks | str = ""
+    """Those of a copy, or else why it has none."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -111,10 +113,17 @@ class Launcher:
         )
 
     def _start_copy(self, starter: CopyStarter, guardian: Guardian, stack: ExitStack) -> Launched:
-        project = stack.enter_context(closing(starter.start(self.hints, guardian)))
+        on_private_disks = starter.is_sealed and not self.is_draft
+        project = starter.start(self.hints, guardian, on_private_disks=on_private_disks)
+        stack.callback(project.close)
         if not project.application.originals:  # or else the set-up is long done
             self._await_set_up(project.application, is_new=True)
-        return Launched(project.application, guardian, project.created_volumes())
+        return Launched(
+            project.application,
+            guardian,
+            project.created_volumes(),
+            private_disks=project.private_disks,
+        )
 
     def _start_own(self, application: ContainerGroup, guardian: Guardian) -> Launched:
         was_running = bool(application.summaries(*STARTED))

@@ -33,6 +33,9 @@ from straybit.targets.compose.description.hints import KEY, Hints, hints_in, ign
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.description.unusable import misspelling_of
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.copy_disks import CopyDisks
+from straybit.targets.compose.disks.private_disks import PrivateDisks
+from straybit.targets.compose.disks.restored_disks import RestoredDisks
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.launch import Launcher
@@ -162,6 +165,7 @@ def behind_proxies(
                 tls,
                 names_replicas,
                 launched.created,
+                launched.private_disks,
             )
             with setup.attach_or_fall_back(run_test) as session:
                 yield session
@@ -206,9 +210,18 @@ class _Setup:
     tls: TlsMode
     names_replicas: bool
     created: ownership.CreatedVolumes
+    private_disks: PrivateDisks | str
 
     def _disks_of(self, services: ComposeServices) -> ClusterDisks:
-        return ClusterDisks(services, self.image, guardian=self.guardian, created=self.created)
+        if services.copy is None:
+            return RestoredDisks(services, self.image, guardian=self.guardian, created=self.created)
+        return CopyDisks(
+            services,
+            self.image,
+            guardian=self.guardian,
+            created=self.created,
+            private=self.private_disks,
+        )
 
     def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[ProxiedApplication]:
         # Undone from last to first. A proxy that was being created may appear after a removal.

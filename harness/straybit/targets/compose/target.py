@@ -29,6 +29,7 @@ from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.evidence.s3_endpoints import find_endpoints, remove_bucket
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
@@ -128,15 +129,15 @@ def start_compose(
                 session.proxies.check_outside()
                 system.disks = session.disks
                 system.is_only_for_disaster = is_only_for_disaster
+                if session.services.copy and isinstance(session.disks, CopyDisks):
+                    capacity = session.disks.measure_capacity()
+                    starters.share(session.services.copy, private_bytes=capacity)
                 if not session.disks.may_keep_data():
                     removal.pop_all()  # deleting each object is slow
                 try:
                     yield system
                 finally:
-                    if session.services.copy is None:
-                        system.restore_volumes()
-                    else:
-                        session.disks.discard()
+                    system.restore_volumes()
 
 
 def _require_file(target: Compose) -> Path:

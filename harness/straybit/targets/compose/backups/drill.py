@@ -111,10 +111,10 @@ class ContainerDrill:
                 if not self._services.running(name):
                     raise VolumeRefusedError(f"{name} is not running. End that fault first")
             disks.set_aside(self._containers)
-            disks.has_disaster = disks.is_spent = True
+            disks.has_disaster = True
             self._folders = self._find_folders()
             if self._fills_disk:
-                self._move_backups_to_private_disk()
+                self._require_private_disk()
             self._folders.agent = self._drill_containers.open_agent(self._folders.volumes)
             disks.agents.enter_context(self._store.during_drill())
             if not self._keeps_old:
@@ -129,13 +129,9 @@ class ContainerDrill:
         volumes = {name: self._drill_containers.volumes_of(name) for name in self._involved}
         return StoreFolders(volumes, data_points, self._hint.folders)
 
-    def _move_backups_to_private_disk(self) -> None:
-        with waiting_for("the backups to move to a private disk"):
-            self._system.disks.make_volume_private(self._folders.of_backups)
-        if problems := self._system.await_restart():
-            raise InvalidTrial(
-                f"before any backup, the services did not work after a restart: {problems[0]}"
-            )
+    def _require_private_disk(self) -> None:
+        if self._folders.of_backups not in self._system.disks.private.covers.volumes:
+            raise VolumeRefusedError("its `folder` is on no disk that straybit can fill")
 
     # -- the backup --------------------------------------------------------------------------------
 

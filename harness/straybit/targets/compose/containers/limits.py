@@ -16,7 +16,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -105,11 +105,15 @@ class LimitWatch:
         self._locks: dict[str, threading.Lock] = defaultdict(threading.Lock)
         self._reached_at: dict[tuple[str, str], float] = {}  # by container and description
         self._is_closed = False
+        self.find_others: Callable[[], Iterable[str]] = tuple
+        """Returns a sentence for each other limit that is reached right now."""
 
     def reached(self, since: float) -> list[str]:
         """Return a sentence for each limit that was reached since a time."""
         for name in list(self._counters):
             self.sample(name)
+        for line in self.find_others():
+            self.note("", line)
         return [line for (_, line), at in self._reached_at.copy().items() if at >= since]
 
     def explain_failure(self, name: str, since: float) -> str:

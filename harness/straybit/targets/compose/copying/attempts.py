@@ -22,6 +22,7 @@ from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.settling import Settling
 from straybit.targets.compose.copying.ways_out import with_borrowers
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.disks.private_disks import PrivateDisks
 from straybit.targets.compose.errors import StartError
 from straybit.waiting import waiting_for
 
@@ -29,6 +30,7 @@ IN_PLACE = (
     "To test your own containers instead, draft a suite with `straybit init --in-place`, "
     "which has no `copy: true`."
 )
+PRIVILEGES = "A copy runs on private disks. One container gets SYS_ADMIN and loop devices for that."
 
 
 class CopyStarter:
@@ -43,8 +45,8 @@ class CopyStarter:
         self.seed = seed
         self._original = seed.original
         self._services = seed.original.model["services"]
-        self._is_sealed = is_sealed
-        self._say = say
+        self.is_sealed = is_sealed
+        self.say = say
         self._said: set[str] = set()
         self._pid_files = set(list_pid_files(seed))
         self._begin(may_call=())
@@ -52,24 +54,30 @@ class CopyStarter:
     def _begin(self, *, may_call: Collection[str]) -> None:
         self._may_call = may_call
         self._has_tried_empty = False
+        self.may_concede = True
+        """False once copies start side by side, since the load may then be why one fails."""
         self._concessions = Concessions(left_out=self.seed.left_out, why_empty=self.seed.why_empty)
 
     def _say_once(self, line: str) -> None:
         if line not in self._said:
             self._said.add(line)
-            self._say(line)
+            self.say(line)
 
-    def start(self, hints: Hints, guardian: Guardian) -> CopyProject:
+    def start(self, hints: Hints, guardian: Guardian, *, on_private_disks: bool) -> CopyProject:
         """Return a copy that runs. The caller must close it."""
         if hints.may_call != self._may_call:  # a service may fail only without those hosts
             self._begin(may_call=hints.may_call)
         while True:
             self._require_described(hints)
             project = CopyProject(
-                self.seed, hints, guardian, concessions=self._concessions, is_sealed=self._is_sealed
+                self.seed, hints, guardian, concessions=self._concessions, is_sealed=self.is_sealed
             )
             with clean_up_on_error(project.close), waiting_for("the copy to start"):
                 project.create()
+                if on_private_disks:
+                    project.cover_volumes()
+                if isinstance(project.private_disks, PrivateDisks):
+                    self._say_once(PRIVILEGES)
                 if self._try(project, hints):
                     project.application.find_gaps = partial(self._describe_gaps, project)
                     project.application.risks = list(self._describe_pid_files())
@@ -104,13 +112,13 @@ class CopyStarter:
             lines += [*explanations, *self._advise(blocked)]
             raise StartError("\n".join(lines), settling.error)
         for line in "\n".join(explanations).splitlines():
-            self._say(line)
+            self.say(line)
         self._concessions = concessions
         return False
 
     def _must_run(self, project: CopyProject) -> set[str]:
         """Of an application that is down, any service without data may be a job."""
-        if self._original.running and self._is_sealed:
+        if self._original.running and self.is_sealed:
             return set(map(service_of, self._original.running))
         with_data = (one.part for one in self.seed.parts if one.is_data and one.size)
         holders = {service for part in with_data for service in part.services}
@@ -127,7 +135,7 @@ class CopyStarter:
         """Return the least that may let these containers work, or None if nothing can."""
         now = self._concessions
         services = set(map(service_of, failed))
-        if not (services and self._is_sealed):
+        if not (services and self.is_sealed and self.may_concede):
             return None
         exited = {service_of(name) for name, one in failed.items() if _has_exited(one)}
         stale = {one for one in self._pid_files if one.service in exited}
@@ -179,7 +187,7 @@ class CopyStarter:
         if why := self._concessions.why_empty:
             lines.append(f"Your data is not tested, and the copy has started empty: {why}.")
         lines += self._original.describe_missed_mounts(project.wanted)
-        if self._is_sealed:
+        if self.is_sealed:
             lines += _describe_blocked(project.blocked_hosts())
             subnets = self._original.subnets.values()
             lines += describe_outside_addresses(self._original.application.model, subnets)

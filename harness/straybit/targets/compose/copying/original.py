@@ -16,6 +16,7 @@ from straybit.chaos.errors import TargetError
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.programs import command_lines, guess_store
+from straybit.targets.compose.copying.measuring import measure_usage
 from straybit.targets.compose.copying.mounts import find_other_mounts
 from straybit.targets.compose.copying.ways_out import lenders_of
 from straybit.targets.compose.description.links import Model
@@ -136,13 +137,7 @@ class Original:
 
     def memory_bytes(self) -> int:
         """Return what the processes of its containers hold, without the cache of files."""
-        total = 0
-        for container in self.running.values():
-            with suppress(EngineError):  # it has just exited, or the engine keeps no accounts
-                reply = self._engine.ask(partial(_statistics, container.id), "it has no statistics")
-                counters = (reply.get("memory_stats") or {}).get("stats") or {}
-                total += counters.get("anon") or counters.get("total_rss") or 0
-        return total
+        return measure_usage(self._engine, (one.id for one in self.running.values())).memory
 
     # -- where its containers differ from its files ------------------------------------------------
 
@@ -187,7 +182,3 @@ def _unescaped(value: object) -> str:
 
 def _image(image: str, api: APIClient) -> Any:  # noqa: ANN401 - JSON
     return api.inspect_image(image)  # type: ignore[no-untyped-call]
-
-
-def _statistics(id: str, api: APIClient) -> Any:  # noqa: ANN401 - JSON
-    return api.stats(id, stream=False, one_shot=True)

@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 
 from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.covers import Covers
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import (
@@ -43,7 +44,10 @@ from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.separation import Belongings
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.reach import parse_hosts
+from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.private_disks import PrivateDisks, needs_of
 from straybit_faults.disk.copy_protocol import COPIED_FILE
+from straybit_faults.disk.private.protocol import DiskNeeds
 from straybit_faults.disk.traces import move_addresses
 
 _UNDO_KEY = "copy"
@@ -102,6 +106,8 @@ class CopyProject:
         self._volumes: dict[str, str] = {}
         self._files: dict[Source, str] = {}
         self._anonymous: set[str] = set()
+        self.private_disks: PrivateDisks | str = "the copy has no volume"
+        """The disks that `cover_volumes` has made, or else why there are none."""
         self._blocked: dict[str, list[str]] = {}
         self._file = Path(mkdtemp(prefix="straybit-copy-"), "compose.json")
         guardian.set_undo(_UNDO_KEY, self._removal())
@@ -139,6 +145,26 @@ class CopyProject:
             self.application.require_separation(container.id)
         filling.fill_containers(containers, self._hints.add_volumes)
         filling.grant_access(containers, self._volumes)
+
+    def cover_volumes(self) -> None:
+        """Put all volumes on private disks, if the engine allows that. Call it before `start`."""
+        on_disk = (part for part in self._seed.plan.parts.values() if part.key and not part.is_file)
+        names = sorted([*(self._volumes[part.key] for part in on_disk), *self._anonymous])
+        if not names:
+            return
+        needs: dict[str, DiskNeeds] = {}
+        for name, container in self.containers().items():
+            if store := self._original.stores.get(service_of(name)):
+                needs |= dict.fromkeys(container.volumes, needs_of(store))
+        covers = Covers(self._seed.image, tuple(names), is_copy=True)
+        try:
+            self.private_disks = PrivateDisks(
+                self._engine, self._guardian, self._project, covers, may_link=True, needs=needs
+            )
+        except VolumeRefusedError as error:
+            self.private_disks = str(error)
+        else:
+            self.private_disks.cover()
 
     def start(self, services: Collection[str]) -> None:
         """Start services as `docker compose up` does."""
@@ -292,6 +318,8 @@ class CopyProject:
         """Remove the containers now, so that nothing has to stop them gently; or keep them."""
         if self.gate is None:
             return
+        if isinstance(self.private_disks, PrivateDisks):
+            self.private_disks.agent.close()
         with closing(self.gate), suppress(EngineError):
             if not self._file.exists():
                 return
@@ -308,6 +336,8 @@ class CopyProject:
     def remove(self) -> None:
         """Remove all of it now."""
         self.close()
+        if isinstance(self.private_disks, PrivateDisks):
+            self.private_disks.remove()
         for action in self._removal():
             self._guardian.do(action)
         self._guardian.set_undo(_UNDO_KEY, [])

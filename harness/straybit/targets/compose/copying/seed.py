@@ -14,9 +14,10 @@ from straybit.backends import clean_up_on_error
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError, find_engine
 from straybit.backends.containers.guardian import DockerCall, FolderRemoval, Guardian, Removal
-from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.containers.owner import OWNER, RUN
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size
+from straybit.targets.compose.copying.footprint import DISK_RESERVE_BYTES, MEMORY_RESERVE_BYTES
 from straybit.targets.compose.copying.layers import LayerCopy, LayerTooLargeError
 from straybit.targets.compose.copying.moment import Reading, await_rest
 from straybit.targets.compose.copying.mounts import MountPlan, Part, Source, list_uses
@@ -30,9 +31,6 @@ from straybit.waiting import waiting_for
 from straybit_faults.disk import copy_protocol as protocol
 from straybit_faults.disk.copy_protocol import PartSize, Room, SourceFacts, Traces
 
-DISK_RESERVE_BYTES = 10**9
-MEMORY_RESERVE_BYTES = 500 * 10**6
-"""What the seed and a copy must leave to the original."""
 REST_TIMEOUT_S = 20.0
 REST_BEFORE_PAUSE_S = 5.0
 TRANSFER_TIMEOUT_S = 300
@@ -56,6 +54,7 @@ class Seed:
     """Takes it, and keeps it until `close`. Raises TargetError and BackendError.
 
     Unless it is for a sealed copy, a folder without data is shared read-only if it does not fit.
+    `owner` identifies the process for whose life it is needed.
     """
 
     plan: MountPlan
@@ -68,6 +67,7 @@ class Seed:
         hints: Hints,
         is_sealed: bool,
         say: Callable[[str], None],
+        owner: str,
     ) -> None:
         self.original = original
         self.image = image
@@ -82,6 +82,8 @@ class Seed:
         """The services that no copy can have, each with the reason."""
         self.why_empty = ""
         """Why it lacks the data, if it does."""
+        self.removal: list[FolderRemoval | Removal] = []
+        self._owner = owner
         self._hints = hints
         self._is_sealed = is_sealed
         self._say = say
@@ -95,6 +97,23 @@ class Seed:
     def close(self) -> None:
         """Remove the seed."""
         self._cleanup.close()
+
+    def abandon(self) -> None:
+        """Leave its `removal` to another process."""
+        self._guardian.abandon()
+
+    def _plan_removal(self, action: FolderRemoval | Removal) -> None:
+        self.removal.append(action)
+        self._guardian.set_undo("seed", self.removal)
+
+    def __getstate__(self) -> dict[str, object]:
+        """Another process only fills copies from it."""
+        return {name: value for name, value in vars(self).items() if not name.startswith("_")}
+
+    @property
+    def size(self) -> int:
+        """The bytes that each copy gets."""
+        return sum(one.size for one in self.parts) + sum(one.size for one in self.layers.values())
 
     @property
     def has_data(self) -> bool:
@@ -117,10 +136,11 @@ class Seed:
             self._follow(plan({}), missing=set(sources))
             return
 
-        labels = {RUN: self.volume, OWNER: this_owner()}
+        labels = {RUN: self.volume, OWNER: self._owner}
         options = [f"--label={key}={value}" for key, value in labels.items()]
         creation = DockerCall(("volume", "create", *options, self.volume))
-        self._guardian.do(creation, undo=[Removal(self.volume)])
+        self._plan_removal(Removal(self.volume))
+        self._guardian.do(creation)
         agent, names = open_sources(candidates, seed=self.volume, image=self.image, labels=labels)
         with closing(agent):
             facts = {
@@ -214,7 +234,7 @@ class Seed:
         if max_bytes < 0:
             raise LayerTooLargeError
         folder = Path(mkdtemp(prefix="straybit-seed-"))
-        self._guardian.set_undo("layers", [FolderRemoval(str(folder))])
+        self._plan_removal(FolderRemoval(str(folder)))
         for number, (name, container) in enumerate(self.original.containers.items()):
             has_run = container.state.status != "created"
             service = service_of(name)

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import io
+import pickle
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 
-from straybit.backends.containers.engine import find_engine
+from straybit.backends.containers.engine import Engine, find_engine
+from straybit.backends.containers.owner import this_owner
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.programs import await_first_start
 from straybit.targets.compose.copying.attempts import CopyStarter
+from straybit.targets.compose.copying.handover import Handover, SeedKeeper
+from straybit.targets.compose.copying.measuring import measure_footprint
 from straybit.targets.compose.copying.original import Original
-from straybit.targets.compose.copying.seed import Seed
+from straybit.targets.compose.copying.seed import TRANSFER_TIMEOUT_S, Seed
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.disks.private_disks import refuse_left_disks
@@ -19,7 +25,12 @@ from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 
 
 class CopyStarters:
-    """One for each application. `close` removes their seeds, so remove the copies first."""
+    """One for each application. `close` removes their seeds, so remove the copies first.
+
+    With a `keeper`, the processes of a run share the seed of their first copy.
+    """
+
+    keeper: SeedKeeper | None = None
 
     def __init__(self) -> None:
         self._starters: dict[str, CopyStarter] = {}
@@ -34,13 +45,37 @@ class CopyStarters:
         is_sealed: bool = True,
     ) -> CopyStarter:
         """Return the starter of an application. Raises TargetError and BackendError."""
-        key = repr([application.engine.host, application.model, is_sealed])
-        if key not in self._starters:
-            engine = self._cleanup.enter_context(closing(find_engine()))
-            seed = _take_seed(application.on_engine(engine), hints, say, is_sealed=is_sealed)
+        key = _key_of(application, is_sealed=is_sealed)
+        if key in self._starters:
+            return self._starters[key]
+        engine = self._cleanup.enter_context(closing(find_engine()))
+        handover = self.keeper.find_seed() if self.keeper else None
+        if handover and handover.key == key:
+            engine.api.timeout = TRANSFER_TIMEOUT_S
+            self._starters[key] = _unpack(handover.starter, engine, say)
+        else:
+            owner = self.keeper.owner if self.keeper else this_owner()
+            original = _read_original(application.on_engine(engine), say)
+            seed = _take_seed(original, hints, say, is_sealed=is_sealed, owner=owner)
             self._cleanup.callback(seed.close)
             self._starters[key] = CopyStarter(seed, say, is_sealed=is_sealed)
         return self._starters[key]
+
+    def share(self, copy: ApplicationCopy, *, private_bytes: int) -> None:
+        """Give the seed of a copy that works to the keeper, unless that has one.
+
+        `private_bytes` is the size of its private disks. Raises EngineError.
+        """
+        if self.keeper is None or self.keeper.find_seed():
+            return
+        key = _key_of(copy.original, is_sealed=True)
+        starter = self._starters[key]
+        seed = starter.seed
+        footprint = measure_footprint(copy, seed.image, disk=seed.size + private_bytes)
+        starter.may_concede = False
+        handover = Handover(key=key, starter=_pack(starter), removal=seed.removal)
+        self.keeper.keep_seed(handover, footprint)
+        seed.abandon()
 
     def close(self) -> None:
         """Remove all seeds."""
@@ -48,19 +83,51 @@ class CopyStarters:
         self._cleanup.close()
 
 
-def _take_seed(
-    application: Application, hints: Hints, say: Callable[[str], None], *, is_sealed: bool
-) -> Seed:
+def _key_of(application: Application, *, is_sealed: bool) -> str:
+    return repr([application.engine.host, application.model, is_sealed])
+
+
+def _pack(starter: CopyStarter) -> bytes:
+    """Leave out what belongs to this process."""
+
+    class Packer(pickle.Pickler):
+        def persistent_id(self, value: object) -> str | None:
+            if isinstance(value, Engine):
+                return "engine"
+            return "say" if value is starter.say else None
+
+    packed = io.BytesIO()
+    Packer(packed).dump(starter)
+    return packed.getvalue()
+
+
+def _unpack(packed: bytes, engine: Engine, say: Callable[[str], None]) -> CopyStarter:
+    class Unpacker(pickle.Unpickler):
+        def persistent_load(self, name: str) -> object:
+            return {"engine": engine, "say": say}[name]
+
+    starter: CopyStarter = Unpacker(io.BytesIO(packed)).load()
+    return starter
+
+
+def _read_original(application: Application, say: Callable[[str], None]) -> Original:
     refuse_left_snapshot(application.engine, application.project)
     refuse_left_disks(application.engine, application.project)
-    image = proxy_image(application.engine, say)
     if application.summaries("running"):  # a set-up that is cut short would stay so
         await_first_start(application, say)
         application.await_health_checks()
     original = Original(application)
     for line in original.describe_differences():
         say(line)
-    seed = Seed(original, image, hints=hints, is_sealed=is_sealed, say=say)
+    return original
+
+
+def _take_seed(
+    original: Original, hints: Hints, say: Callable[[str], None], *, is_sealed: bool, owner: str
+) -> Seed:
+    application = original.application
+    image = proxy_image(application.engine, say)
+    seed = Seed(original, image, hints=hints, is_sealed=is_sealed, say=say, owner=owner)
     lacks_folder = any(not source.is_volume for source in seed.missing)
     if lacks_folder and (warning := explain_missing_mounts(application.model, image)):
         say(warning)

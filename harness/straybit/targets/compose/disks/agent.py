@@ -118,8 +118,9 @@ class AgentProcess:
 
 
 class AgentContainer(AgentProcess):
-    """The agent of bit rot, on these volumes. Without a `snapshot` volume, it can only read.
+    """The agent of bit rot, on these volumes.
 
+    It can only read, unless it `may_write` or has a `snapshot` volume.
     `folders` has paths of the engine's host, which it reads as if they were volumes of these names.
     """
 
@@ -128,11 +129,12 @@ class AgentContainer(AgentProcess):
         image: str,
         volumes: Iterable[str],
         *,
+        may_write: bool = False,
         snapshot: str = "",
         folders: Mapping[str, str] = {},
         labels: Mapping[str, str] = {},
     ) -> None:
-        options = "volume-nocopy" if snapshot else "volume-nocopy,readonly"
+        options = "volume-nocopy" if may_write or snapshot else "volume-nocopy,readonly"
         words = [f"--mount=src={name},dst={VOLUMES}/{name},{options}" for name in volumes]
         words += [read_only_folder(path, name) for name, path in folders.items()]
         if snapshot:

@@ -1,40 +1,36 @@
-"""The volumes of the nodes of a running application, which are saved and restored together."""
+"""The volumes of the nodes of a running application, as the faults of disks see them."""
 
 from __future__ import annotations
 
 import itertools
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing
 from ipaddress import ip_address
 
-from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
-from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
-from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import volumes
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
 from straybit.targets.compose.disks.private_disks import PrivateDisks
-from straybit.targets.compose.disks.private_volumes import PrivateVolumes
-from straybit.targets.compose.disks.saved_volumes import SavedVolumes, agent_labels
+from straybit.targets.compose.disks.saved_volumes import agent_labels
 from straybit.targets.compose.disks.scope_finder import (
     ScopeFinder,
     describe_missing_volume,
-    why_unstoppable,
 )
 from straybit.targets.compose.disks.write_access import select_writable
 from straybit_faults.disk import protocol
 from straybit_faults.disk.protocol import NodeMounts, StoredFile
 
 _SUBSTITUTES_UNDO = "substitutes"
-_ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"
+ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"
 
 
-class ClusterDisks:
-    """Decides whether the volumes can be restored, and protects them from a test's faults.
+class ClusterDisks(ABC):
+    """Decides which volumes a test may damage. `CopyDisks` and `RestoredDisks` deal with damage.
 
     Methods raise VolumeRefusedError and BackendError.
     """
@@ -48,7 +44,6 @@ class ClusterDisks:
         self.guardian = guardian
         self.created = created
         self.finder = ScopeFinder(services, image, created.copies)
-        self._protection: SavedVolumes | PrivateVolumes | None = None
         self.cut_numbers = itertools.count()
         self._start_order: Sequence[str] = []
         self._set_aside: list[str] = []
@@ -79,37 +74,22 @@ class ClusterDisks:
         return self.created.are_temporary
 
     @property
+    @abstractmethod
+    def _protected_volumes(self) -> Collection[str] | None:
+        """The volumes that this test may damage; None before its first fault of a disk."""
+
+    @property
     def is_protected(self) -> bool:
         """Whether an earlier fault of this test has changed its disks or containers."""
-        return self._protection is not None or self.is_damaged
+        return self._protected_volumes is not None or self.is_damaged
 
+    @abstractmethod
     def may_keep_data(self) -> bool:
         """Return whether anything that the nodes store can outlive this run."""
-        services = self._services
-        if services.copy is not None:
-            return False
-        if not self.are_temporary or services.hints.may_damage:
-            return True
-        return bool(self._mounts_of_users_files(services.names))
 
+    @abstractmethod
     def outlives_run(self, *names: str) -> bool:
         """Return whether what these containers have stored may still be there after the run."""
-        services, created = self._services, self.created
-        if services.copy is not None:
-            return False
-        if services.hints.may_damage:
-            return True
-        try:
-            self.finder.forget()
-            scope = self.finder.current()
-        except BackendError:
-            return True
-        needed = scope.dependencies.of(names)
-        holders = [name for name in services.names if service_of(name) in needed]
-        in_volumes = volumes.volumes_in(*(scope.mounts.get(name, {}) for name in holders))
-        if not (created.temporary_services >= needed and created.temporary >= in_volumes):
-            return True
-        return any(not created.copies.include(one.mount) for one in scope.foreign_data(*names))
 
     def own_files_of(self, name: str) -> set[str]:
         """Return the mount points at which a container could write to what is the user's."""
@@ -162,8 +142,8 @@ class ClusterDisks:
 
     def require_restorable(self, *damaged: str) -> None:
         """Refuse unless these containers, and all that they depend on, can be put back."""
-        if self._protection is not None:
-            self._require_saved(self._protection.names)
+        if self._protected_volumes is not None:
+            self._require_saved(self._protected_volumes)
         self.require_possible(*damaged)
         if reason := self.missing_permission():
             raise VolumeRefusedError(reason)
@@ -174,13 +154,9 @@ class ClusterDisks:
             raise VolumeRefusedError(reason)
         self.require_restorable()
 
+    @abstractmethod
     def missing_permission(self) -> str:
         """Return what the user has yet to allow for a restore, or an empty string."""
-        if self._services.copy is not None:
-            return ""
-        return volumes.describe_missing_permission(
-            self.nodes(), created=self.created.names, may_restore=self._services.hints.may_restore
-        )
 
     def missing_copy(self, *damaged: str) -> str:
         """Return which folder of the user's these depend on, for lack of a copy; or ""."""
@@ -239,59 +215,13 @@ class ClusterDisks:
 
     # -- before the first fault of a disk ----------------------------------------------------------
 
+    @abstractmethod
     def save(self) -> None:
-        """Take a snapshot of all volumes at one moment, unless there is one."""
-        if not self._is_protected_by(SavedVolumes):
-            self.require_restorable()
-            self._protect(SavedVolumes, self.nodes())
+        """Get ready for bit rot, and start the `agent`."""
 
+    @abstractmethod
     def make_private(self, around_restart: Callable[[], AbstractContextManager[None]]) -> None:
-        """Restart all nodes on copies of their volumes inside that block, only once."""
-        if not self._is_protected_by(PrivateVolumes):
-            self.require_restorable()
-            users = self.users_of(volumes.volumes_in(*self.nodes().values()))
-            self._require_restartable(users)
-            with around_restart():
-                self._protect(PrivateVolumes, users)
-            self.disposable.update(self.nodes())
-
-    def make_volume_private(self, name: str) -> None:
-        """Restart the users of one volume of a copy, with only that on a private disk."""
-        if self._protection is None:
-            self._protect(PrivateVolumes, self.users_of([name]), {name})
-        elif name not in self._protection.names:
-            raise VolumeRefusedError("another folder has a private disk already. Split the test")
-
-    def _protect(
-        self,
-        kind: type[SavedVolumes | PrivateVolumes],
-        users: Collection[str],
-        names: Collection[str] = (),
-    ) -> None:
-        """Interrupt the nodes to protect their volumes. No other place does so before a fault."""
-        names = names or volumes.volumes_in(*self.nodes().values())
-        self._note_start_order()
-        with DeferredSignals(), ExitStack() as on_error:
-            self._protection = kind(
-                self._services,
-                names,
-                users=self.in_start_order(users),
-                image=self.image,
-                guardian=self.guardian,
-                created=self.created,
-            )
-            self.is_damaged |= kind is PrivateVolumes  # the nodes must always move back
-            on_error.callback(self.restore)
-            self._protection.begin()
-            on_error.pop_all()
-
-    def _is_protected_by(self, kind: type[SavedVolumes | PrivateVolumes]) -> bool:
-        if self._protection is None:
-            return False
-        if not isinstance(self._protection, kind):
-            raise VolumeRefusedError(_ONE_KIND)
-        self._require_saved(self._protection.names)
-        return True
+        """Get ready for faults of whole disks. A restart for that takes place inside that block."""
 
     def _require_saved(self, saved: Collection[str]) -> None:
         for name, mounts in self.nodes().items():
@@ -302,13 +232,6 @@ class ClusterDisks:
                     f"the new container of {name} has a volume that is not in the snapshot. "
                     "Replace it before the test's first fault of a disk, or let it keep its volumes"
                 )
-
-    def _require_restartable(self, names: Iterable[str]) -> None:
-        for name in names:
-            if not self._services.running(name):
-                raise VolumeRefusedError(f"{name} is not running. End that fault first")
-            if reason := why_unstoppable(self._services, name):
-                raise VolumeRefusedError(reason)
 
     def set_aside(self, names: Collection[str]) -> None:
         """Note that other containers are about to take the place of these until the restore."""
@@ -329,25 +252,19 @@ class ClusterDisks:
     # -- during and after the faults ---------------------------------------------------------------
 
     @property
+    @abstractmethod
     def private(self) -> PrivateDisks:
-        """The disks, which exist from `make_private` to `restore`."""
-        if not isinstance(self._protection, PrivateVolumes):
-            raise EngineError("the volumes have been restored already")
-        return self._protection.disks
+        """The private disks. Call `make_private` first."""
 
     @property
     def labels(self) -> Mapping[str, str]:
-        """A container with these is removed by the restore, after `make_private` or `set_aside`."""
-        if isinstance(self._protection, PrivateVolumes):
-            return self._protection.disks.labels
+        """A container with these is removed in the end, after `make_private` or `set_aside`."""
         return {RUN: self._run_without_disks, OWNER: this_owner()}
 
     @property
+    @abstractmethod
     def agent(self) -> AgentContainer:
-        """The agent, which runs from `save` to `restore`."""
-        if not isinstance(self._protection, SavedVolumes):
-            raise EngineError("the volumes have been restored already")
-        return self._protection.agent
+        """The agent of bit rot. Call `save` first."""
 
     def damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
         """Damage a file. Call `save` first, and stop or pause the file's node."""
@@ -368,38 +285,6 @@ class ClusterDisks:
         ranks = {name: rank for rank, name in enumerate(self._start_order)}
         return sorted(set(names), key=lambda name: ranks.get(name, len(ranks)))
 
-    def discard(self) -> None:
-        """End all agents of a copy that is about to be removed, and put nothing back."""
-        with DeferredSignals():
-            self.before_restore.pop_all()
-            self.agents.close()
-            protection, self._protection = self._protection, None
-            if isinstance(protection, PrivateVolumes):
-                protection.disks.agent.close()
-            elif protection is not None:
-                protection.restore(is_damaged=False)
-
+    @abstractmethod
     def restore(self) -> bool:
-        """Put all volumes back if one was damaged, and return whether one was.
-
-        The nodes are started again, but may not be ready. Ctrl-C waits for all of this.
-        The snapshot is removed, unless the restore fails. A copy that `is_spent` stays as it is.
-        """
-        if self.is_spent:
-            return False
-        with DeferredSignals():
-            self.before_restore.close()
-            self.disposable = set()
-            self.finder.forget()
-            protection, self._protection = self._protection, None
-            was_damaged, self.is_damaged = self.is_damaged, False
-            stopped, self._set_aside = self._set_aside, []
-            if stopped:
-                self.guardian.do(Removal(self._run_without_disks))
-            if isinstance(protection, PrivateVolumes):
-                protection.restore()
-                stopped += protection.users
-            elif protection is not None:
-                protection.restore(is_damaged=was_damaged)
-            self.start(set(stopped).intersection(self._services.names))
-            return was_damaged
+        """Deal with the damage of a test, and return whether that has restarted the nodes."""

@@ -19,6 +19,7 @@ from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.doctor import Finding
+from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
@@ -123,6 +124,11 @@ class PrivateDisks:
         """The guardian finishes a call before it cleans up, so nothing can appear too late."""
         labels = [f"--label={key}={value}" for key, value in self.labels.items()]
         self.guardian.do(DockerCall((*command, *labels, *arguments)))
+
+
+def needs_of(store: KnownStore) -> protocol.DiskNeeds:
+    """Return what a store needs of the disks of its nodes."""
+    return protocol.DiskNeeds(room_bytes=store.disk_room_gb * 10**9, ignored=store.client_logs)
 
 
 def _refusal(error: EngineError) -> VolumeRefusedError:

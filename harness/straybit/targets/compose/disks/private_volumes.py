@@ -14,7 +14,7 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import stops
-from straybit.targets.compose.disks.private_disks import PrivateDisks
+from straybit.targets.compose.disks.private_disks import PrivateDisks, needs_of
 from straybit_faults.disk.private.protocol import DiskNeeds
 
 
@@ -75,7 +75,5 @@ class PrivateVolumes:
 def _find_needs(services: ComposeServices, users: Sequence[str]) -> Iterator[tuple[str, DiskNeeds]]:
     for name in users:
         for match in match_roles(services.processes.get(name, ())):
-            store = match.store
-            needs = DiskNeeds(room_bytes=store.disk_room_gb * 10**9, ignored=store.client_logs)
             for volume in services.details[name].volumes if match.role.files else ():
-                yield volume, needs
+                yield volume, needs_of(match.store)

@@ -103,7 +103,6 @@ class ContainerRecreation(Substitution):
         services = self._services
         with self._explaining():
             self._disks.set_aside(self._names)
-            self._disks.is_spent = services.copy is not None
             for name in self._names:
                 self._create(name, changes_of_down(services.details[name], self._service(name)))
             for names in self._order().stops():

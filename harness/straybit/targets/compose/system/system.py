@@ -255,14 +255,7 @@ class ComposeSystem(InstrumentedSystem):
 
     def restore_volumes(self) -> None:
         """Undo all faults of disks, and wait until the nodes work again. Raises BackendError."""
-        try:
-            if not self.disks.restore():
-                return
-        except BackendError as error:
-            if self._services.copy is None:
-                raise
-            announce(f"{error} The next test gets a new copy.")
-            self.disks.is_spent = True
+        if not self.disks.restore():
             return
         forget_earlier_trials(self.backend)
         if problems := self.await_restart(self.replacement_s):

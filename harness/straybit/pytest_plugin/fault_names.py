@@ -1,6 +1,6 @@
-"""Tell before a test whether it has a `Disaster`, and so needs a sealed copy.
+"""Tell before a test whether it has a kind of fault, such as `Disaster`.
 
-This only saves an attempt. A test whose `Disaster` is not found here runs again once it gets there.
+This only saves time. A test whose `Disaster` is not found here runs again once it gets there.
 """
 
 from __future__ import annotations
@@ -11,23 +11,21 @@ from types import CodeType, FunctionType
 
 import pytest
 
-from straybit.chaos.faults.disaster import Disaster
 
-
-def has_disaster(item: pytest.Item) -> bool:
+def uses_fault(item: pytest.Item, kind: type) -> bool:
     """Look at the parameters of a test, at its code, and at the functions of its own module."""
     parameters = getattr(getattr(item, "callspec", None), "params", {})
-    test = inspect.unwrap(getattr(item, "function", has_disaster))
+    test = inspect.unwrap(getattr(item, "function", uses_fault))
     values: list[object] = [test, *parameters.values()]
     seen = set()
     for value in values:
-        if value is Disaster or isinstance(value, Disaster):
+        if value is kind or isinstance(value, kind):
             return True
         is_own = isinstance(value, FunctionType) and value.__module__ == test.__module__
         if is_own and isinstance(value, FunctionType) and value not in seen:
             seen.add(value)
             names = list(_names_in(value.__code__))
-            if Disaster.__name__ in names:
+            if kind.__name__ in names:
                 return True
             values += [value.__globals__.get(name) for name in names]
     return False

@@ -1,0 +1,228 @@
+"""The controller's side: it answers the workers, and keeps the seed that they share."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Generator
+from contextlib import ExitStack, closing, suppress
+from functools import partial
+from typing import Any
+
+import execnet
+import pytest
+from xdist.dsession import Interrupted
+from xdist.scheduler import LoadScheduling
+from xdist.workermanage import WorkerController
+
+from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.backends.containers.guardian import Guardian
+from straybit.backends.containers.owner import this_owner
+from straybit.pytest_plugin.side_by_side import CHANNEL, messages
+from straybit.pytest_plugin.side_by_side.display import Display
+from straybit.pytest_plugin.side_by_side.messages import Line, Reply
+from straybit.pytest_plugin.side_by_side.rota import Rota, order_tests
+from straybit.targets.compose.copying.footprint import Footprint
+from straybit.targets.compose.copying.handover import Handover
+
+COPIES_PER_CORE = 2
+"""A test waits for most of its time."""
+MAX_WORKERS = 8
+"""With more, a drafted suite would still take as long as its storm."""
+CLEANUP_TIMEOUT_S = 120.0
+"""How long interrupted workers may take to remove their copies. Their guardians go on after it."""
+
+
+def count_workers() -> int:
+    """Return the most that the cores allow. Without an engine, one process reports that."""
+    try:
+        engine_cores = int(ask_docker(["info", "--format={{.NCPU}}"]))
+    except (EngineError, ValueError):
+        return 0
+    return min(MAX_WORKERS, COPIES_PER_CORE * min(engine_cores, os.cpu_count() or 1))
+
+
+class Controller:
+    """A plugin. Unless it `is_automatic`, only memory and disk limit the user's number of copies.
+
+    Each worker's messages arrive in a thread of its own. `lock` guards all members.
+    """
+
+    def __init__(self, config: pytest.Config, *, is_automatic: bool) -> None:
+        self._config = config
+        self._is_automatic = is_automatic
+        self.lock = threading.Condition()
+        self.rota = Rota()
+        self.long_tests: list[int] = []
+        self._nodes: dict[str, WorkerController] = {}
+        self._channels: dict[str, execnet.Channel] = {}
+        """Those of the workers that may still have a copy."""
+        self._handover: Handover | None = None
+        self._cleanup = ExitStack()
+        config.add_cleanup(self._cleanup.close)
+
+    # -- hooks -------------------------------------------------------------------------------------
+
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        """Open the display, before xdist starts the workers."""
+        self._session = session
+        self._display = None
+        if self._config.pluginmanager.has_plugin("terminalreporter"):
+            self._display = self._cleanup.enter_context(closing(Display(self._config)))
+            self._config.pluginmanager.register(self._display)
+
+    def pytest_configure_node(self, node: WorkerController) -> None:
+        """Give a worker its channel."""
+        name, channel = node.gateway.id, node.gateway.newchannel()
+        with self.lock:
+            self._nodes[name], self._channels[name] = node, channel
+        channel.setcallback(
+            partial(self._receive, name), endmarker=messages.encode(messages.Finished())
+        )
+        node.workerinput[CHANNEL] = channel
+        node.workerinput["straybit_owner"] = this_owner()
+        node.workerinput["straybit_is_live"] = bool(self._display and self._display.is_live)
+
+    def pytest_xdist_make_scheduler(self, config: pytest.Config, log: Any) -> SideBySide:  # noqa: ANN401 - xdist's own
+        """Replace xdist's scheduler."""
+        return SideBySide(config, log, self)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
+        """Let `-x` end the run as it would without workers, and not as an interruption."""
+        try:
+            return (yield)
+        except Interrupted:
+            if session.shouldfail:
+                raise session.Failed(session.shouldfail) from None
+            raise
+
+    @pytest.hookimpl(tryfirst=True)  # before xdist kills the workers
+    def pytest_sessionfinish(self) -> None:
+        """Stop any worker that still runs, and wait until it has cleaned up."""
+        with self.lock, suppress(KeyboardInterrupt):
+            self.rota.withdraw()
+            for name in list(self._channels):
+                self._send(name, messages.Stop())
+            self.lock.wait_for(lambda: not self._channels, CLEANUP_TIMEOUT_S)
+        self._cleanup.close()
+
+    # -- messages ----------------------------------------------------------------------------------
+
+    def _receive(self, name: str, data: bytes) -> None:
+        message = messages.FROM_WORKER.decode(data)
+        if isinstance(message, messages.Shown):
+            self._show(name, message)
+            return
+        if isinstance(message, messages.Finished):
+            self._show(name, messages.Idle())
+        with self.lock:
+            self._handle(name, message)
+            self.advance()
+
+    def _handle(self, name: str, message: messages.FromWorker) -> None:
+        match message:
+            case messages.Collected(long):
+                self.long_tests = long
+            case messages.Claim():
+                if self._config.pluginmanager.getplugin("dsession").shouldstop:
+                    self.rota.withdraw()
+                self._send(name, Reply(test=self.rota.claim(name)))
+            case messages.TestEnded():
+                self.rota.end_test(name)
+            case messages.AwaitOthers():
+                self.rota.wait_for_others(name)
+            case messages.FindSeed():
+                self._send(name, Reply(handover=self._handover))
+            case messages.ShareSeed(handover, footprint):
+                self._keep(handover)
+                self._send(name, Reply())
+                self._make_room(name, footprint)
+            case messages.Finished():
+                self._channels.pop(name, None)
+                self.lock.notify_all()
+
+    def _keep(self, handover: Handover) -> None:
+        self._handover = handover
+        if handover.removal:
+            self._cleanup.enter_context(closing(Guardian())).set_undo("seed", handover.removal)
+
+    def _make_room(self, name: str, footprint: Footprint) -> None:
+        wanted = len(self._config.getoption("tx"))
+        self.rota.places, reason = footprint.limit(wanted, counts_cores=self._is_automatic)
+        if reason and len(self.rota.order) > self.rota.places:
+            tests = f"{self.rota.places} tests" if self.rota.places > 1 else "one test"
+            self._show(name, Line(f"straybit: Running only {tests} at a time, since {reason}."))
+
+    def advance(self) -> None:
+        """Let those workers go on whose turn has come. The caller must hold the lock."""
+        for name in self.rota.admit():
+            with suppress(OSError):  # xdist reports its death
+                self._nodes[name].send_runtest_some(self.rota.order)
+                self._nodes[name].shutdown()
+        if name := self.rota.choose_alone():
+            self._send(name, Reply())
+
+    def _send(self, name: str, message: Reply | messages.Stop) -> None:
+        with suppress(KeyError, OSError):  # as above
+            self._channels[name].send(messages.encode(message))
+
+    def _show(self, name: str, message: messages.Shown) -> None:
+        if self._display is not None:
+            self._display.show(name, message)
+
+
+class SideBySide(LoadScheduling):  # type: ignore[misc]  # xdist ships no types
+    """What xdist sees of the rota. Only the collections of the workers are left to the base."""
+
+    collection: list[str] | None
+
+    def __init__(self, config: pytest.Config, log: Any, controller: Controller) -> None:  # noqa: ANN401 - as above
+        super().__init__(config, log)
+        self._controller = controller
+        self._rota = controller.rota
+        self._scheduled: set[WorkerController] = set()
+
+    @property
+    def has_pending(self) -> bool:
+        """Whether any test still needs a worker."""
+        return self._rota.has_unclaimed
+
+    @property
+    def tests_finished(self) -> bool:
+        """Whether the workers that were never admitted may exit."""
+        return self.collection_is_completed and not self.has_pending
+
+    def schedule(self) -> None:
+        """Take the workers that have collected their tests since the last call."""
+        with self._controller.lock:
+            if self.collection is None:
+                if not self._check_nodes_have_same_collection():
+                    return
+                ids = self.collection = next(iter(self.node2collection.values()))
+                self._rota.begin(order_tests(len(ids), self._controller.long_tests))
+            for node in self.nodes:
+                if node in self.node2collection and node not in self._scheduled:
+                    self._scheduled.add(node)
+                    self._rota.add(node.gateway.id)
+            self._controller.advance()
+
+    def mark_test_complete(
+        self, node: WorkerController, item_index: int, duration: float = 0
+    ) -> None:
+        """Do nothing, since xdist also says that of the tests that a worker passes over."""
+
+    def mark_test_pending(self, item: str) -> None:
+        """Repeat a test whose worker has crashed, if a plugin asks for that."""
+        assert self.collection is not None
+        with self._controller.lock:
+            self._rota.offer_again(self.collection.index(item))
+            self._controller.advance()
+
+    def remove_node(self, node: WorkerController) -> str | None:
+        """Return the test that a worker was running when it exited, if any."""
+        del self.node2pending[node]
+        with self._controller.lock:
+            test = self._rota.remove(node.gateway.id)
+            self._controller.advance()
+        return None if test is None or self.collection is None else self.collection[test]

@@ -1,0 +1,116 @@
+"""Which worker runs which test, and when one may run alone. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, field
+
+
+@dataclass
+class _Worker:
+    tests: deque[int] = field(default_factory=deque)
+    """Those that it has claimed and not ended: the one that runs, and perhaps the next."""
+    position: int = -1
+    """The place of its last claim in the order. A worker cannot go back."""
+    has_asked_in_vain: bool = False
+
+    @property
+    def is_done(self) -> bool:
+        return self.has_asked_in_vain and not self.tests
+
+
+def order_tests(count: int, long: Collection[int]) -> list[int]:
+    """Put the `long` tests early, so that they do not end late; but begin with a quick verdict."""
+    quick = [test for test in range(count) if test not in long]
+    return [*quick[:1], *sorted(long), *quick[1:]]
+
+
+class Rota:
+    """Tests are numbers, and workers are names. At most `places` workers run tests at a time."""
+
+    def __init__(self) -> None:
+        self.places = 1
+        self.order: list[int] = []
+        self._unclaimed: list[int] = []
+        """Places in `order`, in ascending order."""
+        self._queued: deque[str] = deque()
+        self._admitted: dict[str, _Worker] = {}
+        self._waiting: deque[str] = deque()
+        self._alone = ""
+
+    @property
+    def has_unclaimed(self) -> bool:
+        """Whether any test still needs a worker."""
+        return bool(self._unclaimed)
+
+    def begin(self, order: list[int]) -> None:
+        """Offer these tests."""
+        self.order = order
+        self._unclaimed = list(range(len(order)))
+
+    def add(self, name: str) -> None:
+        """Let a worker wait for its admission."""
+        self._queued.append(name)
+
+    def admit(self) -> Iterator[str]:
+        """Yield the workers that may begin now."""
+        while self._queued and self._unclaimed and not self._alone:
+            if sum(not worker.is_done for worker in self._admitted.values()) >= self.places:
+                return
+            name = self._queued.popleft()
+            self._admitted[name] = _Worker()
+            yield name
+
+    def claim(self, name: str) -> int | None:
+        """Return a worker's next test, or None if it has had its last."""
+        worker = self._admitted[name]
+        position = next((one for one in self._unclaimed if one > worker.position), None)
+        if position is None:
+            worker.has_asked_in_vain = True
+            return None
+        self._unclaimed.remove(position)
+        worker.position = position
+        worker.tests.append(self.order[position])
+        return worker.tests[-1]
+
+    def end_test(self, name: str) -> None:
+        """Note that a worker's test has ended."""
+        self._admitted[name].tests.popleft()
+        if self._alone == name:
+            self._alone = ""
+
+    def offer_again(self, test: int) -> None:
+        """Let another worker claim a test."""
+        self._unclaimed = sorted([*self._unclaimed, self.order.index(test)])
+
+    def withdraw(self) -> None:
+        """Give out no further test."""
+        self._unclaimed.clear()
+
+    def remove(self, name: str) -> int | None:
+        """Forget a worker that has exited. Return the test that it was running, if any."""
+        for queue in (self._queued, self._waiting):
+            if name in queue:
+                queue.remove(name)
+        if self._alone == name:
+            self._alone = ""
+        running, *claimed = self._admitted.pop(name, _Worker()).tests or [None]
+        for test in claimed:
+            assert test is not None
+            self.offer_again(test)
+        return running
+
+    # -- alone -------------------------------------------------------------------------------------
+
+    def wait_for_others(self, name: str) -> None:
+        """Note that a worker's test stands still until it can go on alone."""
+        self._waiting.append(name)
+
+    def choose_alone(self) -> str:
+        """Return the worker that may go on now, or "". The others go first, as long as they can."""
+        others = (one for name, one in self._admitted.items() if name not in self._waiting)
+        if not self._waiting or not all(worker.is_done for worker in others):
+            return ""
+        self._alone = self._waiting.popleft()
+        return self._alone

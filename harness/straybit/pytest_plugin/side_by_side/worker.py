@@ -1,0 +1,159 @@
+"""A worker's side: it runs the tests that the controller gives it."""
+
+from __future__ import annotations
+
+import signal
+import threading
+import time
+from collections.abc import Generator
+from contextlib import ExitStack, suppress
+from queue import SimpleQueue
+
+import pytest
+
+from straybit.backends.signals import is_stopping, raise_on_termination
+from straybit.chaos.storm.value import Storm
+from straybit.pytest_plugin.fault_names import uses_fault
+from straybit.pytest_plugin.progress import PROGRESS
+from straybit.pytest_plugin.side_by_side import CHANNEL, messages
+from straybit.pytest_plugin.side_by_side.messages import Reply
+from straybit.report.console.status import Status
+from straybit.targets.compose.copying.footprint import Footprint
+from straybit.targets.compose.copying.handover import Handover
+from straybit.waiting import waiting_for
+
+
+class Worker:
+    """A plugin, and the `SeedKeeper` of its process."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        given = config.workerinput  # type: ignore[attr-defined]
+        self._channel = given[CHANNEL]
+        self.owner: str = given["straybit_owner"]
+        self._replies: SimpleQueue[Reply] = SimpleQueue()
+        self._has_claimed = False
+        self._claimed: pytest.Item | None = None
+        self._is_finishing = False
+        self._signals = ExitStack()
+        config.add_cleanup(self._signals.close)
+        config.stash[PROGRESS].open_screen = lambda test: _RemoteScreen(
+            self, test, is_live=given["straybit_is_live"]
+        )
+
+    def send(self, message: messages.FromWorker) -> None:
+        """Send a message that needs no reply."""
+        with suppress(OSError):  # the controller is gone, which stops this process
+            self._channel.send(messages.encode(message))
+
+    def _ask(self, message: messages.FromWorker) -> Reply:
+        self.send(message)
+        return self._replies.get()
+
+    def _receive(self, data: bytes) -> None:
+        message = messages.FROM_CONTROLLER.decode(data)
+        if isinstance(message, Reply):
+            self._replies.put(message)
+        elif not (self._is_finishing or is_stopping()):  # Ctrl-C reaches the workers, too
+            signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGTERM)
+
+    # -- what a test may ask for -------------------------------------------------------------------
+
+    def await_others(self) -> None:
+        """Return when no other test runs. None begins before this one has ended."""
+        with waiting_for("the other tests to end"):
+            self._ask(messages.AwaitOthers())
+
+    def find_seed(self) -> Handover | None:
+        """See SeedKeeper."""
+        return self._ask(messages.FindSeed()).handover
+
+    def keep_seed(self, handover: Handover, footprint: Footprint) -> None:
+        """See SeedKeeper."""
+        self._ask(messages.ShareSeed(handover, footprint))
+
+    # -- hooks -------------------------------------------------------------------------------------
+
+    def pytest_sessionstart(self) -> None:
+        """Stop in order when the controller says so, or dies."""
+        self._signals.enter_context(raise_on_termination())
+        self._channel.setcallback(self._receive, endmarker=messages.encode(messages.Stop()))
+
+    @pytest.hookimpl(tryfirst=True)  # before xdist tells the controller
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        """Name the tests that should begin early."""
+        storms = [number for number, item in enumerate(session.items) if uses_fault(item, Storm)]
+        self.send(messages.Collected(storms))
+
+    def _next_test(self, session: pytest.Session) -> pytest.Item | None:
+        if session.shouldfail or session.shouldstop or is_stopping():
+            return None
+        if not self._has_claimed:
+            number = self._ask(messages.Claim()).test
+            self._claimed = None if number is None else session.items[number]
+            self._has_claimed = True
+        return self._claimed
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> bool | None:
+        """Pass over the tests of other workers."""
+        if item is not self._next_test(item.session):
+            return True
+        self._has_claimed = False
+        self._is_running = True
+        return None
+
+    @pytest.hookimpl(wrapper=True, specname="pytest_runtest_protocol")
+    def pytest_end_test(self) -> Generator[None, object, object]:
+        """Tell the controller when one of its own has ended."""
+        self._is_running = False
+        result = yield
+        if self._is_running:
+            self.send(messages.TestEnded())
+        return result
+
+    @pytest.hookimpl(wrapper=True, trylast=True)
+    def pytest_runtest_teardown(
+        self, item: pytest.Item, nextitem: object
+    ) -> Generator[None, object, object]:
+        """Also tear down the fixtures that the test which really comes next does not share."""
+        try:
+            return (yield)
+        finally:
+            if nextitem is not item.parent:  # or else another attempt follows
+                item.session._setupstate.teardown_exact(self._next_test(item.session))
+
+    @pytest.hookimpl(wrapper=True, trylast=True)  # before xdist tells the controller
+    def pytest_sessionfinish(self) -> Generator[None, object, object]:
+        """Say when all copies are gone."""
+        self._is_finishing = True
+        try:
+            return (yield)
+        finally:
+            self.send(messages.Finished())
+
+
+class _RemoteScreen:
+    """See `AnyScreen`."""
+
+    def __init__(self, worker: Worker, test: str, *, is_live: bool) -> None:
+        self._worker = worker
+        self._test = test
+        self.is_live = is_live
+        self.silent_since = time.monotonic()
+
+    def write_line(self, line: str, *, is_announcement: bool = False) -> None:
+        self._worker.send(messages.Line(_encodable(line), is_announcement))
+        self.silent_since = time.monotonic()
+
+    def show_status(self, status: Status, /) -> None:
+        self._worker.send(
+            messages.Waiting(self._test, status.activity, status.wait, status.waited_s)
+        )
+
+    def close(self) -> None:
+        if self.is_live and self._test:
+            self._worker.send(messages.Idle())
+
+
+def _encodable(text: str) -> str:
+    return text.encode(errors="replace").decode()

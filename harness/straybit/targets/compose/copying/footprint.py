@@ -1,0 +1,56 @@
+"""What one copy takes of its engine, and how many of them fit. This module does no I/O."""
+
+from __future__ import annotations
+
+import msgspec
+
+from straybit.chaos.faults.disk_outage import format_size
+
+DISK_RESERVE_BYTES = 10**9
+MEMORY_RESERVE_BYTES = 500 * 10**6
+"""What the seed and all copies must leave to the original."""
+MEMORY_GROWTH = 2
+"""A copy is measured before its first test, whose data and restarts take more."""
+HARNESS_BYTES = 300 * 10**6
+"""The memory for straybit's own processes beside each copy."""
+MAX_START_S = 30.0
+"""How long the engine's cores may be busy if all copies start at once."""
+
+
+class Footprint(msgspec.Struct, frozen=True, kw_only=True):
+    """Sizes are in bytes. What is free has been measured while the first copy was running.
+
+    `disk` is the most that a copy can fill, and `start_s` the processor time of its start.
+    """
+
+    memory: int
+    disk: int
+    start_s: float
+    free_memory: int
+    free_disk: int
+    cores: int
+
+    def limit(self, wanted: int, *, counts_cores: bool) -> tuple[int, str]:
+        """Return how many copies may run at once, and the reason if that is fewer than `wanted`."""
+        memory = self.memory * MEMORY_GROWTH + HARNESS_BYTES
+        spare_memory = self.free_memory + self.memory - MEMORY_RESERVE_BYTES
+        spare_disk = self.free_disk - DISK_RESERVE_BYTES
+        limits = [
+            (wanted, ""),
+            (spare_memory // memory, _lack("memory", memory, spare_memory)),
+            (spare_disk // max(1, self.disk), _lack("disk", self.disk, spare_disk)),
+        ]
+        if counts_cores and self.start_s:
+            reason = (
+                f"a copy takes {self.start_s:.0f} s of processor time to start. -n overrides that"
+            )
+            limits.append((int(self.cores * MAX_START_S / self.start_s), reason))
+        count, reason = min(limits, key=lambda limit: max(1, limit[0]))
+        return max(1, count), reason
+
+
+def _lack(what: str, needed: int, spare: int) -> str:
+    return (
+        f"a copy may need {format_size(needed)} of {what}, "
+        f"and the engine can spare {format_size(max(0, spare))}"
+    )

@@ -1,0 +1,61 @@
+"""Measure what containers take of their engine. Functions raise EngineError."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import closing, suppress
+from functools import partial
+from typing import Any, NamedTuple
+
+from docker import APIClient
+
+from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.copying.footprint import Footprint
+from straybit.targets.compose.copying.sources import start_copy_agent
+from straybit_faults.disk.copy_protocol import SEED, MeasureRoom, Room
+
+UNCOUNTED_BYTES = 500 * 10**6
+"""The memory that a container is taken to need, on an engine that keeps no accounts."""
+
+
+class Usage(NamedTuple):
+    """The memory without the cache of files, and the processor time so far."""
+
+    memory: int = 0
+    processor_s: float = 0.0
+
+
+def measure_usage(engine: Engine, ids: Iterable[str]) -> Usage:
+    """Return the sum for these containers."""
+    memory, nanoseconds = 0, 0
+    for id in ids:
+        with suppress(EngineError):  # it has just exited, or the engine keeps no accounts
+            reply = engine.ask(partial(_statistics, id), "it has no statistics")
+            counters = (reply.get("memory_stats") or {}).get("stats") or {}
+            memory += counters.get("anon") or counters.get("total_rss") or 0
+            nanoseconds += (reply.get("cpu_stats") or {}).get("cpu_usage", {}).get("total_usage", 0)
+    return Usage(memory, nanoseconds / 10**9)
+
+
+def measure_footprint(copy: ContainerGroup, image: str, *, disk: int) -> Footprint:
+    """Measure a copy that has just begun to work, and can fill `disk` bytes."""
+    engine = copy.engine
+    ids = [summary.id for summary in copy.summaries("running")]
+    usage = measure_usage(engine, ids)
+    labels = {RUN: copy.run_label, OWNER: this_owner()}
+    with closing(start_copy_agent(image, [f"--mount=type=volume,dst={SEED}"], labels)) as agent:
+        room = agent.ask(MeasureRoom(), Room)
+    return Footprint(
+        memory=usage.memory or UNCOUNTED_BYTES * len(ids),
+        disk=disk,
+        start_s=usage.processor_s,
+        free_memory=room.memory,
+        free_disk=room.disk,
+        cores=engine.ask(lambda api: api.info(), "the engine cannot be asked").get("NCPU") or 1,
+    )
+
+
+def _statistics(id: str, api: APIClient) -> Any:  # noqa: ANN401 - JSON
+    return api.stats(id, stream=False, one_shot=True)
