@@ -192,6 +192,8 @@ def find_engine() -> Engine:
             timeout=API_TIMEOUT_S,
             max_pool_size=MAX_IDLE_CONNECTIONS,
         )
+        if address.host.startswith("unix://"):
+            client.trust_env = False  # requests would search the environment for each call
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
         raise EngineError(_explain_no_connection(address.host, error), _message_of(error)) from None

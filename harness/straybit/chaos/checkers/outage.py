@@ -4,7 +4,8 @@ That is the longest gap between two acknowledgements of a store, through whichev
 A shard that a fault has hit also counts by itself, because the others would hide its outage.
 So does each of the user's proxies. A write that was later lost is no success.
 While the workload pauses, nobody knows whether a write would succeed.
-The time for which straybit keeps nodes down to work on their disks is no outage of theirs.
+It is no outage while straybit keeps nodes down for its own ends: to work on their disks,
+or to wait for evidence of the fault.
 """
 
 from __future__ import annotations
@@ -126,10 +127,13 @@ def _find_own_time(
     """
     spans, held = [], set[str]()
     for period in history.faults:
-        if period.is_slow_to_apply and period.ended is not None and began < period.ended <= ended:
-            held.update(period.services)
+        if not period.is_outage or period.ended is None or not began < period.ended <= ended:
+            continue
+        held.update(period.services)
+        if period.is_slow_to_apply:
             spans.append((period.began, period.applied))
-            spans.append((period.ended if period.due is None else period.due, period.ended))
+        if period.due is not None:
+            spans.append((period.due, period.ended))
     return sorted(spans) if resumers <= held else []
 
 

@@ -16,9 +16,14 @@ class DiskEvent(ABC):
 
     def __init__(self, disks: NodeDisks) -> None:
         self.disks = disks
-        self.written: Sequence[UniqueValues] = ()
+        self.workloads: WorkloadSet | None = None
         self.receipts: dict[str, str] = {}
         self.has_happened = False
+
+    @property
+    def written(self) -> Sequence[UniqueValues]:
+        """The data of each store."""
+        return self.workloads.unique_values() if self.workloads else ()
 
     @abstractmethod
     def happen(self) -> None:
@@ -42,7 +47,7 @@ class DiskOutage(Fault):
 
     def aim(self, workloads: WorkloadSet) -> None:
         """See Fault."""
-        self._event.written = workloads.unique_values()
+        self._event.workloads = workloads
 
     def apply(self) -> None:
         """If this fails, the nodes stay down until the teardown has put their volumes back."""

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
-from functools import partial
+from contextlib import nullcontext
 
 import msgspec
 
@@ -13,13 +10,9 @@ from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.site import Site
-from straybit.chaos.workload.pacer import Pacer
-from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import digits_of
 from straybit_faults.disk.private.protocol import CutResult, FileLoss
 
-HURRIED_WRITERS = 3
-HURRIED_PAUSE_S = 0.005
 MAX_NAMED_FILES = 20
 MAX_FILES_IN_REASON = 2
 
@@ -53,7 +46,7 @@ class _Cut(DiskEvent):
     def happen(self) -> None:
         disks = self.disks
         pattern = "|".join(digits_of(unique.run) for unique in self.written)
-        with _hurrying(self.written):
+        with self.workloads.hurrying() if self.workloads else nullcontext():
             disks.halt()
         without_data = [
             node
@@ -84,32 +77,6 @@ class _Cut(DiskEvent):
 
     def _is_replica(self, node: str) -> bool:
         return any(unique.has_whole_copy(node) for unique in self.written)
-
-
-@contextmanager
-def _hurrying(written: Sequence[UniqueValues]) -> Iterator[None]:
-    """Write without pauses. In the time that a kill takes, a store's timer could sync the rest.
-
-    Objects are left alone: their syncs would commit the names of all files before them.
-    """
-    with ExitStack() as stack:
-        for unique in written:
-            if not (unique.store.stores_objects or unique.layout.why_stopped):
-                _hurry(unique, stack.enter_context(closing(Pacer(unique.clock))))
-        yield
-
-
-def _hurry(unique: UniqueValues, pacer: Pacer) -> None:
-    def write(node: str) -> float:
-        unique.write(node)
-        return HURRIED_PAUSE_S
-
-    latest = {write.node: write for write in unique.so_far().writes}
-    nodes = [node for node, write in latest.items() if write.is_ok]
-    under_way = len(unique.acknowledged) + HURRIED_WRITERS
-    for node in itertools.islice(itertools.cycle(nodes), max(HURRIED_WRITERS, len(nodes))):
-        pacer.repeat(partial(write, node), after_s=0)
-    unique.clock.wait_until(lambda: len(unique.acknowledged) >= under_way, 1.0, every_s=0.01)
 
 
 class _Powerless(DiskOutage):

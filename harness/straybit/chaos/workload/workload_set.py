@@ -6,13 +6,14 @@ import itertools
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
 from typing import TypeVar
 
 from straybit.chaos.history.survey import StoreSurvey
+from straybit.chaos.workload import hurry
 from straybit.chaos.workload.capabilities import Rusher, ValueWriter
-from straybit.chaos.workload.pacer import Pacer, WorkloadClock
+from straybit.chaos.workload.pacer import Lane, Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions, Workload, on_each
 from straybit.chaos.workload.stores.store import DataWatch
 from straybit.chaos.workload.unique_values import UniqueValues
@@ -31,6 +32,7 @@ class WorkloadSet:
         self._clock = clock
         self._conditions = replace(conditions, is_resting=lambda: clock.now() >= self.rests_from)
         self._pacer: Pacer | None = None
+        self._hurried: Lane | None = None
         self.must_wait = conditions.must_wait
         self.rests_from = math.inf
         """When stores with probes of their own get no more steady work, until the next `start`."""
@@ -74,6 +76,7 @@ class WorkloadSet:
 
     def _close_pacer(self) -> None:
         pacer, self._pacer = self._pacer, None
+        self._hurried = None
         if pacer is not None:
             pacer.close()
 
@@ -94,6 +97,13 @@ class WorkloadSet:
             for workload in Rusher.among(self):
                 stack.enter_context(workload.rushing())
             yield
+
+    def hurrying(self) -> AbstractContextManager[None]:
+        """See `hurry`. Like the steady writes, these are awaited when the workloads stop."""
+        self.start()
+        assert self._pacer is not None
+        self._hurried = self._hurried or self._pacer.lane(hurry.MAX_WRITERS)
+        return hurry.hurrying(self.unique_values(), self._hurried, self._clock)
 
     def write_now(self) -> None:
         """Write once through each node, and wait for the results."""

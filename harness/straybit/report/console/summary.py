@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import textwrap
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.journal.records import SuiteTest, Trial
@@ -28,13 +29,14 @@ class RunSummary:
 
     def __init__(self, verbosity: int) -> None:
         self._verbosity = verbosity
-        self._lines: list[str] = []
+        self._lines: dict[str, list[str]] = defaultdict(list)
+        """By test. Workers end their tests in any order."""
         self._notes: list[str] = []
 
     def add(self, test: ReportedTest, status: str, *, failure: str = "") -> None:
         """Add a test. `failure` is what pytest prints about it."""
         lines = describe_test(test, status, verbosity=self._verbosity, failure=failure)
-        self._lines += lines
+        self._lines[test.test] += lines
         self._notes += notes_on_ids("\n".join([failure, *lines]))
 
     def render(
@@ -44,7 +46,8 @@ class RunSummary:
 
         A log has no `width`, so that it is easy to search.
         """
-        yield from _wrap(self._lines, width)
+        for id_ in dict.fromkeys([*(test.id for test in tests), *self._lines]):
+            yield from _wrap(self._lines.get(id_, ()), width)
         yield from render_table(tests, width=width, has_colours=has_colours)
         yield from _wrap(dict.fromkeys(self._notes), width)
 

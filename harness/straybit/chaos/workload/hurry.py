@@ -1,0 +1,49 @@
+"""Write without pauses just before a power failure.
+
+In the time that a kill takes, a store's timer could otherwise sync the latest writes.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+
+from straybit.chaos.workload.pacer import Lane, Signal, WorkloadClock
+from straybit.chaos.workload.unique_values import UniqueValues
+
+WRITERS = 3
+"""For each store, unless more nodes take writes."""
+MAX_WRITERS = 64
+"""For all stores, together with those whose last write still hangs."""
+PAUSE_S = 0.005
+
+
+@contextmanager
+def hurrying(written: Sequence[UniqueValues], lane: Lane, clock: WorkloadClock) -> Iterator[None]:
+    """Write during the block. Its end waits for no write, since the last ones hang.
+
+    Objects are left alone: their syncs would commit the names of all files before them.
+    """
+    has_ended = clock.event()
+    try:
+        for unique in written:
+            if not (unique.store.stores_objects or unique.layout.why_stopped):
+                _hurry(unique, lane, has_ended)
+        yield
+    finally:
+        has_ended.set()
+
+
+def _hurry(unique: UniqueValues, lane: Lane, has_ended: Signal) -> None:
+    def keep_writing(node: str) -> None:
+        while not has_ended.wait(PAUSE_S):
+            unique.write(node)
+
+    latest = {write.node: write for write in unique.so_far().writes}
+    nodes = [node for node, write in latest.items() if write.is_ok]
+    under_way = len(unique.acknowledged) + WRITERS
+    for node in itertools.islice(itertools.cycle(nodes), max(WRITERS, len(nodes))):
+        lane.start(partial(keep_writing, node), unique.clock.now())
+    unique.clock.wait_until(lambda: len(unique.acknowledged) >= under_way, 1.0, every_s=0.01)
