@@ -40,7 +40,12 @@ class Outage(msgspec.Struct, frozen=True):
 
 
 def longest_outage_s(history: TrialHistory) -> float | None:
-    """Return its length; None without a workload, or if a pause may hide a longer one."""
+    """Return its length; None without a workload, or if a pause may hide a longer one.
+
+    With bit rot, the workload pauses until the node works again or straybit gives up on it.
+    """
+    if history.rot:
+        return None
     outages = find_outages(history)
     longest_s = max((outage.seconds for outage in outages), default=None)
     if longest_s is None or any(outage.at_most_s > longest_s for outage in outages):

@@ -14,7 +14,7 @@ import msgspec
 from straybit.chaos.checkers.load import load_for_waits, time_left_s
 from straybit.chaos.checkers.recovery import RecoveryBounds
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.history.rot import ReadResult, RotHistory, RotRead, RotRound
+from straybit.chaos.history.rot import MAX_EXITS, ReadResult, RotHistory, RotRead, RotRound
 from straybit.journal.records import Detection
 
 REPAIR = "repair"
@@ -150,6 +150,13 @@ class RotFindings:
     def has_named_damage(self) -> bool:
         """Whether a check of the damaged node itself has logged it. Its exit is then no crash."""
         return any(detection.service == self.rot.service for detection in self._logged())
+
+    @property
+    def keeps_exiting(self) -> bool:
+        """Whether the node has named the damage, and its restart policy has failed repeatedly."""
+        receipt = self.rot.receipt
+        exits = [one for one in self._history.exits if one.service == self.node and not one.host]
+        return sum(one.t >= receipt.at for one in exits) >= MAX_EXITS and self.has_named_damage
 
     @property
     def refusal(self) -> str:

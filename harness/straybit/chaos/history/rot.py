@@ -8,6 +8,9 @@ import msgspec
 
 from straybit_faults.disk.protocol import FileStatus
 
+MAX_EXITS = 3
+"""A node that has exited this often is down, although its restart policy keeps trying."""
+
 
 class RotChange(msgspec.Struct, frozen=True):
     """Up to 16 bytes at an offset, in hexadecimal. `after` is empty where a file was cut."""
@@ -50,6 +53,11 @@ class RotRead(msgspec.Struct, frozen=True):
     result: ReadResult
     error: str = ""
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether it has returned nothing that a client could use."""
+        return self.result in (ReadResult.FAILED, ReadResult.REJECTED, ReadResult.UNANSWERED)
+
     def __str__(self) -> str:
         line = f"a read through {self.node} {self.result}"
         return f"{line}: {self.error}" if self.error else line
@@ -78,7 +86,7 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def problems(self) -> tuple[str, ...]:
         """Why the system did not work."""
-        failures = self.reads_with(ReadResult.FAILED, ReadResult.REJECTED, ReadResult.UNANSWERED)
+        failures = (read for read in self.reads if read.has_failed)
         return (*self.unhealthy, *map(str, failures))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -43,9 +43,19 @@ OVERRUN_FACTOR = 2
 
 
 class Prober:
-    """Runs the probes of an observer's system, and then any `extra` ones."""
+    """Runs the probes of an observer's system, and then any `extra` ones.
 
-    def __init__(self, observer: Observer, extra: Sequence[HealthProbe] = ()) -> None:
+    The wait for a recovery ends early if it `is_hopeless` after a failed round.
+    """
+
+    def __init__(
+        self,
+        observer: Observer,
+        extra: Sequence[HealthProbe] = (),
+        *,
+        is_hopeless: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._is_hopeless = is_hopeless
         self._observer = observer
         self._history = observer.history
         self._subject = observer.subject
@@ -267,7 +277,7 @@ class Prober:
     def _should_give_up(self, deadline: Deadline, budget_s: float) -> bool:
         """Return whether the round that has just failed is the last one."""
         history = self._history
-        if history.halt or any(rot.rounds[-1].is_down for rot in history.rot):
+        if history.halt or self._is_hopeless():
             return True
         if self.has_reached_limit() or self._dead_nodes.is_wait_in_vain():
             return True

@@ -80,6 +80,17 @@ class RotWatch:
 
         self.wait_until(is_decided, self._history.budgets["detected"])
 
+    def is_any_down(self) -> bool:
+        """Return whether a damaged node is not coming back, so that nothing can recover."""
+        if not self._history.rot:
+            return False
+        self._observer.fetch_exits()
+        self._observer.fetch_notices()
+        rots = [RotFindings(rot, self._history) for rot in self._history.rot]
+        if any(findings.keeps_exiting and not findings.latest.is_down for findings in rots):
+            self._run_round()
+        return any(rot.rounds[-1].is_down for rot in self._history.rot)
+
     def conclude(self) -> None:
         """Read once more after the recovery, and find out which other nodes have the damage."""
         if not self._damages:
@@ -133,10 +144,13 @@ class RotWatch:
     def _run_round(self) -> None:
         began = self._clock.now()
         unhealthy = self._check_health()
+        self._observer.fetch_exits()
         for damage in self._damages:
             is_down = damage.is_down()
             file = damage.inspect()
             reads = tuple(damage.read())
+            if RotFindings(damage.history, self._history).keeps_exiting:  # it runs in between
+                is_down |= bool(unhealthy) or any(read.has_failed for read in reads)
             probes = RotRound(
                 began=began,
                 ended=self._clock.now(),

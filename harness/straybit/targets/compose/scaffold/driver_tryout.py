@@ -174,7 +174,10 @@ class DriverTryout:
         return _first_port(texts)
 
     def _log_in(self, candidates: Sequence[_Named], timeout_s: float) -> _Result:
-        """Once a node has turned a login down, the others only get the usual time to start."""
+        """Once a node has turned a login down, the others only get the usual time to start.
+
+        A login may still be created, but a server does not gain what its driver needs.
+        """
         results: list[_Result] = []
 
         def try_in_turn() -> list[str]:
@@ -188,10 +191,14 @@ class DriverTryout:
         def has_answer() -> bool:
             return any(tried.is_rejected or tried.is_unsupported for tried, _ in results)
 
+        def is_hopeless() -> bool:
+            has_rejection = any(tried.is_rejected for tried, _ in results)
+            return any(tried.is_unsupported for tried, _ in results) and not has_rejection
+
         retry = partial(await_no_problems, try_in_turn, LIVE, every_s=RETRY_INTERVAL_S)
         problems = retry(timeout_s, give_up=has_answer)
         if problems and has_answer():
-            problems = retry(START_TIMEOUT_S)
+            problems = retry(START_TIMEOUT_S, give_up=is_hopeless)
         if problems:
             return min(results, key=lambda result: _vagueness(result[0]))
         if len(results) > 1:  # the first ones may have failed only because a node was starting

@@ -10,7 +10,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.disks import FileDamage, RotAim
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
+from straybit.chaos.history.rot import MAX_EXITS, ReadResult, RotChange, RotHistory, RotRead, RotReceipt
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.s3_clients import S3Route
 from straybit.chaos.workload.tap import ClientTap
@@ -26,8 +26,6 @@ from straybit_faults.disk import protocol
 from straybit_faults.disk.protocol import DamagedFile, FileStatus, StoredFile
 from straybit_faults.flip import FlipIdError
 
-MAX_EXITS = 3
-"""A node that has exited this often is down, although its restart policy keeps trying."""
 MAX_TRIED_NEEDLES = 3
 """How many pieces of data are looked for on other nodes. Each search reads all their files."""
 MIN_TRACED_BYTES = 5
