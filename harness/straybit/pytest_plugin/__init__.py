@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import attempts, reports, side_by_side, summary, workers
+from straybit.pytest_plugin import attempts, reports, summary, workers
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
@@ -29,6 +29,7 @@ from straybit.pytest_plugin.reports import (
     ClusterTest,
 )
 from straybit.pytest_plugin.selection import SELECTION, Selection
+from straybit.pytest_plugin.side_by_side.startup import choose_workers, register_worker
 from straybit.pytest_plugin.suite_target import locate_target, require_suite_target
 
 if TYPE_CHECKING:
@@ -154,7 +155,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def pytest_cmdline_main(config: pytest.Config) -> Generator[None, object, object]:
     """Let tests on copies run side by side."""
     if _runs_tests(config):
-        side_by_side.choose_workers(config)
+        choose_workers(config)
     return (yield)
 
 
@@ -170,7 +171,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(attempts, "straybit-attempts")
     config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(Progress(config), "straybit-progress")
-    side_by_side.register_worker(config)
+    register_worker(config)
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
     config.stash[SEED] = _choose_seed(str(seed))

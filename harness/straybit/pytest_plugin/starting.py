@@ -31,7 +31,6 @@ from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts, attempts_of
 from straybit.pytest_plugin.fault_names import uses_fault
 from straybit.pytest_plugin.reports import ClusterTest
-from straybit.pytest_plugin.side_by_side import WORKER
 from straybit.target import Backend, System, Target
 from straybit.targets.announce import announce
 from straybit.targets.reference import Topology
@@ -106,6 +105,7 @@ def get_system(
     If it cannot start, fail the test with a one-line message.
     If its description is to blame, later tests fail in the same way without another attempt.
     """
+    from straybit.pytest_plugin.side_by_side.worker import WORKER  # noqa: PLC0415 - as below
     from straybit.targets.compose.copying.starters import CopyStarters  # noqa: PLC0415 - as above
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow, and the reference cluster does not need it
     from straybit.targets.start import ReusableSystem, start_reusable  # noqa: PLC0415 - as above

@@ -14,7 +14,13 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.full_copies import has_unread_copy
 from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
 from straybit.chaos.history.operations import TrialStage
-from straybit.chaos.history.records import AUDIT_PROBE, TESTS_OWN_PROBE, ProbeResult, ProbeRound
+from straybit.chaos.history.records import (
+    AUDIT_PROBE,
+    TESTS_OWN_PROBE,
+    WRITE_PROBE,
+    ProbeResult,
+    ProbeRound,
+)
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import EVERY_S, NotSteadyError, await_steady
 from straybit.chaos.trial.audit import audit_data, read_back_objects
@@ -25,6 +31,7 @@ from straybit.chaos.trial.full_copies import await_receipts
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.workload_probes import (
     find_lag,
+    has_lost_writes,
     proxy_probes,
     symptom_probes,
     write_probes,
@@ -62,6 +69,7 @@ class Prober:
         self._clock = observer.subject.clock
         self._every_s = EVERY_S * observer.subject.traits.slow_motion
         self._extra = extra
+        self._has_looked_for_loss = False
         self._dead_nodes = DeadNodeWatch(observer)
         self._state = HealthProbe("state", lambda: observer.read_state().problems)
 
@@ -205,7 +213,7 @@ class Prober:
                 every_s=self._every_s,
                 for_s=self._subject.system.steady_s * time_scale,
                 also_at=since + budget_s + OVERDUE_S,
-                give_up=partial(self._should_give_up, deadline, budget_s),
+                give_up=partial(self._should_give_up, deadline, budget_s, since),
             )
         if self._history.probes[-1].results[-1].name != self._state.name:
             self._observer.read_state()
@@ -274,7 +282,7 @@ class Prober:
         history = self._history
         return not history.is_repair and bool(self._subject.system.limits_reached(history.start))
 
-    def _should_give_up(self, deadline: Deadline, budget_s: float) -> bool:
+    def _should_give_up(self, deadline: Deadline, budget_s: float, since: float) -> bool:
         """Return whether the round that has just failed is the last one."""
         history = self._history
         if history.halt or self._is_hopeless():
@@ -293,7 +301,18 @@ class Prober:
         if find_failed_caller(history, Risk.NO_RECOVERY):  # it gets a whole budget, but no overrun
             own_deadline = self._observer.deadline(budget_s, since=stores_work_since(history))
             return own_deadline.has_passed(round_began) or deadline.has_passed(round_began)
-        return deadline.has_passed(round_began)
+        return deadline.has_passed(round_began) or self._is_loss_final(budget_s, since)
+
+    def _is_loss_final(self, budget_s: float, since: float) -> bool:
+        """Healthy nodes have one budget to show their data, whether or not they take writes."""
+        latest = self._history.probes[-1]
+        only_refuses_writes = all(one.name == WRITE_PROBE for one in latest.results if one.problems)
+        if self._has_looked_for_loss or not only_refuses_writes:
+            return False
+        if not self._observer.deadline(budget_s, since=since).has_passed(latest.began):
+            return False
+        self._has_looked_for_loss = True
+        return has_lost_writes(self._observer, before=since)
 
     # -- one round ---------------------------------------------------------------------------------
 

@@ -56,6 +56,12 @@ def _probing(observer: Observer) -> list[TrafficProbe]:
     return [workload for workload in TrafficProbe.among(workloads) if workload.is_probe]
 
 
+def has_lost_writes(observer: Observer, before: float) -> bool:
+    """Read while the workloads run. Return whether no node has some write from `before`."""
+    workloads = SpotChecker.among(observer.workloads or ())
+    return any(workload.is_lost_everywhere(before) for workload in workloads)
+
+
 def find_lag(observer: Observer, since: float) -> list[str]:
     """Read while the workloads run. Describe each node that lacks a write from before `since`."""
     fault_at = max(period.began for period in observer.history.periods)

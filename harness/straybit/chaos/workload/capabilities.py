@@ -97,3 +97,7 @@ class SpotChecker(Capability):
     @abstractmethod
     def find_new_harm(self) -> Iterable[str]:
         """Read outside a trial, and describe the harm that no audit has found."""
+
+    def is_lost_everywhere(self, before: float) -> bool:
+        """Return whether all nodes answer, and lack a write that was acknowledged `before`."""
+        return False

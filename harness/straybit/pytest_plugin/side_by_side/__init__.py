@@ -2,6 +2,7 @@
 
 Theory of operation.
 
+    startup      decides whether a run has workers, and how many
     rota         which worker runs which test, and when one may run alone
     controller   answers the workers, and keeps the seed that they share
     worker       runs the tests that it is given, each on its own copy
@@ -14,72 +15,4 @@ Only that shows how many copies the engine has room for, and so many workers are
 xdist makes a worker commit itself to its next test before it starts the present one. With tests
 that take a minute, some would wait while workers are idle. So each worker gets the whole list,
 claims a test when it has finished the last one, and passes over all others.
-
-Every pytest run imports this module, so it imports as little as possible.
 """
-
-from __future__ import annotations
-
-from pathlib import Path
-from typing import TYPE_CHECKING
-
-import pytest
-
-from straybit.apps.scan.pytest.options import is_on, setting
-from straybit.pytest_plugin.suite_target import locate_target
-
-if TYPE_CHECKING:
-    from straybit.pytest_plugin.side_by_side.worker import Worker
-
-CHANNEL = "straybit_channel"
-"""Its key in a worker's input."""
-PLUGIN = "straybit-side-by-side"
-WORKER: pytest.StashKey[Worker] = pytest.StashKey()
-
-_NEED_ONE_PROCESS = ("usepdb", "trace", "setupshow", "stepwise", "stepwise_skip", "log_cli_level")
-"""pytest's options that would not work with workers."""
-
-
-def choose_workers(config: pytest.Config) -> None:
-    """Set xdist's options for a description with `copy: true`. Call it before xdist reads them."""
-    if not (_may_distribute(config) and _names_copy(config)):
-        return
-    from straybit.pytest_plugin.side_by_side.controller import Controller, count_workers  # noqa: PLC0415 - only for copies
-
-    option = config.option
-    is_automatic = option.numprocesses in (None, "auto", "logical")
-    if is_automatic:
-        option.numprocesses = count_workers()
-    if option.numprocesses:
-        config.pluginmanager.register(Controller(config, is_automatic=is_automatic), PLUGIN)
-
-
-def register_worker(config: pytest.Config) -> None:
-    """Let this process take turns with others, if it is a worker of such a run."""
-    if CHANNEL in getattr(config, "workerinput", {}):
-        from straybit.pytest_plugin.side_by_side.worker import Worker  # noqa: PLC0415 - as above
-
-        config.stash[WORKER] = Worker(config)
-        config.pluginmanager.register(config.stash[WORKER], PLUGIN)
-
-
-def _may_distribute(config: pytest.Config) -> bool:
-    """A user who names another way to distribute tests gets that."""
-    option = config.option
-    if hasattr(config, "workerinput") or not hasattr(option, "numprocesses"):
-        return False
-    if option.dist not in ("no", "load") or option.tx or is_on(config, "check"):
-        return False
-    if option.numprocesses is not None:
-        return option.numprocesses != 0 and not getattr(option, "usepdb", False)
-    shows_output = getattr(option, "capture", "no") not in ("fd", "sys")
-    return not (shows_output or any(getattr(option, name, None) for name in _NEED_ONE_PROCESS))
-
-
-def _names_copy(config: pytest.Config) -> bool:
-    name = setting(config, "target")
-    if not name.lower().endswith((".yaml", ".yml")):
-        return False
-    from straybit.targets.compose.description.copy_key import asks_for_copy  # noqa: PLC0415 - only for a compose file
-
-    return asks_for_copy(Path(locate_target(config, name)))

@@ -18,7 +18,7 @@ from xdist.workermanage import WorkerController
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.owner import this_owner
-from straybit.pytest_plugin.side_by_side import CHANNEL, messages
+from straybit.pytest_plugin.side_by_side import keys, messages
 from straybit.pytest_plugin.side_by_side.display import Display
 from straybit.pytest_plugin.side_by_side.messages import Line, Reply
 from straybit.pytest_plugin.side_by_side.rota import Rota, order_tests
@@ -79,9 +79,9 @@ class Controller:
         channel.setcallback(
             partial(self._receive, name), endmarker=messages.encode(messages.Finished())
         )
-        node.workerinput[CHANNEL] = channel
-        node.workerinput["straybit_owner"] = this_owner()
-        node.workerinput["straybit_is_live"] = bool(self._display and self._display.is_live)
+        node.workerinput[keys.CHANNEL] = channel
+        node.workerinput[keys.OWNER] = this_owner()
+        node.workerinput[keys.IS_LIVE] = bool(self._display and self._display.is_live)
 
     def pytest_xdist_make_scheduler(self, config: pytest.Config, log: Any) -> SideBySide:  # noqa: ANN401 - xdist's own
         """Replace xdist's scheduler."""

@@ -15,12 +15,14 @@ from straybit.backends.signals import is_stopping, raise_on_termination
 from straybit.chaos.storm.value import Storm
 from straybit.pytest_plugin.fault_names import uses_fault
 from straybit.pytest_plugin.progress import PROGRESS
-from straybit.pytest_plugin.side_by_side import CHANNEL, messages
+from straybit.pytest_plugin.side_by_side import keys, messages
 from straybit.pytest_plugin.side_by_side.messages import Reply
 from straybit.report.console.status import Status
 from straybit.targets.compose.copying.footprint import Footprint
 from straybit.targets.compose.copying.handover import Handover
 from straybit.waiting import waiting_for
+
+WORKER: pytest.StashKey[Worker] = pytest.StashKey()
 
 
 class Worker:
@@ -28,16 +30,18 @@ class Worker:
 
     def __init__(self, config: pytest.Config) -> None:
         given = config.workerinput  # type: ignore[attr-defined]
-        self._channel = given[CHANNEL]
-        self.owner: str = given["straybit_owner"]
+        self._channel = given[keys.CHANNEL]
+        self.owner: str = given[keys.OWNER]
         self._replies: SimpleQueue[Reply] = SimpleQueue()
         self._has_claimed = False
         self._claimed: pytest.Item | None = None
+        self._is_running = False
         self._is_finishing = False
         self._signals = ExitStack()
         config.add_cleanup(self._signals.close)
+        config.stash[WORKER] = self
         config.stash[PROGRESS].open_screen = lambda test: _RemoteScreen(
-            self, test, is_live=given["straybit_is_live"]
+            self, test, is_live=given[keys.IS_LIVE]
         )
 
     def send(self, message: messages.FromWorker) -> None:

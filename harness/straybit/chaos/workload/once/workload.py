@@ -228,6 +228,15 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
             if reading.error and node in self.layout.readers:
                 yield f"{node} cannot be read: {reading.error}"
 
+    def is_lost_everywhere(self, before: float) -> bool:
+        """See SpotChecker."""
+        holdings = self.keys.read_everywhere(TrialStage.INTERLUDE)
+        readings = [holdings.get(node) for node in self.keys.readers]
+        missing = [set(one.missing) if one and not one.error else set() for one in readings]
+        promised = self.keys.so_far().promised
+        lacked = set(promised).intersection(*missing) if missing else ()
+        return any(promised[key].ended < before for key in lacked)
+
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
         """See SpotChecker."""
         survivors = [node for node in self.layout.readers if node not in dead]

@@ -186,6 +186,7 @@ class DriverTryout:
                 results.append(self._try_login(name, settings))
                 if results[-1][1] is not None:
                     return []
+            results[:] = _without_futile_logins(results)
             return ["no login"]
 
         def has_answer() -> bool:
@@ -255,6 +256,20 @@ class DriverTryout:
             if match and match.role.needs_flush:
                 driven.flush(container)
         return shown.problem
+
+
+def _without_futile_logins(results: Sequence[_Result]) -> list[_Result]:
+    """If the driver cannot use what listens at a port, no other login would help there."""
+
+    def listener(tried: TriedStore) -> object:
+        return tried.settings.host, tried.settings.port, tried.settings.tls
+
+    unsupported = [listener(tried) for tried, _ in results if tried.is_unsupported]
+    return [
+        (tried, driven)
+        for tried, driven in results
+        if tried.is_unsupported or listener(tried) not in unsupported
+    ]
 
 
 def _vagueness(tried: TriedStore) -> tuple[bool, ...]:

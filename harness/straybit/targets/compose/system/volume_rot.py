@@ -10,7 +10,14 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.disks import FileDamage, RotAim
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.history.rot import MAX_EXITS, ReadResult, RotChange, RotHistory, RotRead, RotReceipt
+from straybit.chaos.history.rot import (
+    MAX_EXITS,
+    ReadResult,
+    RotChange,
+    RotHistory,
+    RotRead,
+    RotReceipt,
+)
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.s3_clients import S3Route
 from straybit.chaos.workload.tap import ClientTap
