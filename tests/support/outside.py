@@ -6,12 +6,19 @@ import subprocess
 import threading
 from contextlib import contextmanager
 
+from tenacity import Retrying, retry_if_result, stop_after_delay, wait_fixed
+
 WHO = "$$(grep -q -e -copy- /proc/self/mountinfo && echo copy || echo own)"
 """In a compose file, a shell word that tells a container of a copy by its volumes."""
 
 
 def docker(*words):
     return subprocess.run(["docker", *words], capture_output=True, text=True, check=True).stdout
+
+
+def eventually(is_true, timeout_s):
+    waiting = {"stop": stop_after_delay(timeout_s), "wait": wait_fixed(0.05)}
+    Retrying(retry=retry_if_result(lambda result: not result), **waiting)(is_true)
 
 
 def host_address(project):

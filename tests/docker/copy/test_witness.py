@@ -12,13 +12,13 @@ from tempfile import TemporaryFile
 import pg8000.native
 import pytest
 from drafting import KILL, POWER
-from outside import WHO, docker, host_address, leftovers, mock_host
-from tenacity import Retrying, retry_if_result, stop_after_delay, wait_fixed
+from outside import WHO, docker, eventually, host_address, leftovers, mock_host
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
 
 READS = ("exec_", "top", "archive-path", "export")
 """The events of a container that change nothing. Its own health checks are among them."""
+TESTS = "chaos-tests/test_chaos.py"
 HEALTHY = {"interval": "1s", "retries": 60}
 BACKUP = """
 pg_dump >/backups/$$(date +%s%N).sql && ls -t /backups/* | tail -n +3 | xargs rm -f
@@ -62,11 +62,6 @@ def write(project, address="127.0.0.1", port=1):
         },
     }
     project.write(services, volumes={"db": {"name": f"{project.name}-shop"}})
-
-
-def eventually(is_true, timeout_s):
-    waiting = {"stop": stop_after_delay(timeout_s), "wait": wait_fixed(0.05)}
-    Retrying(retry=retry_if_result(lambda result: not result), **waiting)(is_true)
 
 
 @contextmanager
@@ -139,9 +134,9 @@ def test_init_and_a_whole_suite_change_nothing(project):
         for word in ("may_restore", "copy_mounts", "add_volumes", "skip"):
             assert word not in drafted
         output = project.run("pytest chaos-tests", exit_codes=[1])
-    assert f"{KILL}_in_db PASSED" in output
-    assert f"{KILL}_in_sessions FAILED" in output
-    assert f"{POWER} PASSED" in output
+    assert f"PASSED {TESTS}::{KILL}_in_db" in output
+    assert f"FAILED {TESTS}::{KILL}_in_sessions" in output
+    assert f"PASSED {TESTS}::{POWER}" in output
     assert "compared 100 rows" in output
     assert "sessions: the copy lacks your database db0, which was not on disk" in output
     assert not {"skipped", "error", "errors"} & set(

@@ -77,6 +77,17 @@ def test_a_defect_fails(cluster, outcome, cause):
     trial.expect_outcome(outcome)
 
 
+@pytest.mark.parametrize("behaviour", ["exits-at-writes"])
+@pytest.mark.parametrize("straybit_budgets", [{"detected": 1.0, "recovered": 30.0}])
+def test_a_crash_loop_ends_the_wait(cluster):
+    """The node names the damage, and is healthy between its exits, as MySQL is."""
+    with cluster.trial(RECORD) as trial:
+        pass
+    assert "a refuses to start" in trial.record.why
+    assert trial.history.ended - trial.history.reverted < 20
+    assert trial.record.longest_outage_s is None
+
+
 def test_a_file_that_is_only_written_gives_no_verdict(cluster):
     """An append loads the damaged page, which must not count as a read."""
     with pytest.raises(InvalidTrial, match=r"nothing shows .*/data/journal.* path='/data/sbdata"):

@@ -1,10 +1,13 @@
 """What `init` makes of NATS, and what a run of its draft reports."""
 
 import re
+import time
 
 import pytest
 from drafted_suite import expect_verdicts
 from drafting import KILL, draft_suite
+
+from straybit.targets.compose.scaffold.recognition import START_TIMEOUT_S
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -22,7 +25,9 @@ def test_a_killed_leader_loses_no_message(project):
 
 
 def test_a_server_without_jetstream_is_refused_by_name(project):
-    """It promises to keep no message."""
-    project.write({"bus": {"image": "straybit-store:nats"}})
+    """It promises to keep no message. Neither another login nor a wait would change that."""
+    project.write({"bus": {"image": "straybit-store:nats", "command": "--user shop --pass 7Hq2"}})
+    began = time.monotonic()
     project.init()
+    assert time.monotonic() - began < START_TIMEOUT_S
     assert "JetStream" in project.description.read_text()

@@ -40,6 +40,9 @@ def load(name):
         print("bad record checksum", flush=True)
     if behaviour() in ("exits", "crashes"):
         os._exit(1)
+    if behaviour() == "exits-at-writes":
+        Path("/tmp/damaged").touch()
+        raise ValueError(name)
     if behaviour() == "only-logs":
         return value
     if behaviour() == "repairs-from-damage":
@@ -51,6 +54,8 @@ def load(name):
 
 
 def write(value):
+    if Path("/tmp/damaged").exists():
+        os._exit(1)
     ask_peer(f"store {value} {value}")
     with (DATA / "journal").open("a") as journal:  # nothing ever reads it
         print(value, file=journal)

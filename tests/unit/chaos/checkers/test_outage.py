@@ -50,3 +50,29 @@ def test_a_write_that_hangs_beyond_the_end_is_no_outage():
 def test_a_workload_that_ends_during_the_fault_cannot_tell():
     """Its last writes have succeeded."""
     assert longest_outage_s(history_of({"a": ".."})) is None
+
+
+def with_power_failure(results, *, ended=5.0, due=4.5):
+    """straybit works on the disks of a from 1.5 to 4.5."""
+    history = history_of(results, writers=tuple(results))
+    times = {"began": 1.5, "applied": 4.5, "due": due, "ended": ended}
+    facts = {"services": ("a",), "is_outage": True, "is_slow_to_apply": True}
+    history.faults = [FaultPeriod(name="power", **times, **facts)]
+    return history
+
+
+def test_the_time_to_apply_a_power_failure_is_no_outage():
+    """Nor is the wait for its symptom. Half a second before it, and one after it, are left."""
+    assert longest_outage_s(with_power_failure({"a": "..xxxx.."})) == 1.5
+
+
+def test_the_time_that_a_plan_keeps_a_node_down_is_an_outage():
+    """The step lasts for three seconds more."""
+    history = with_power_failure({"a": "..xxxxxx.."}, due=7.5, ended=7.5)
+    assert longest_outage_s(history) == 4
+
+
+def test_a_failover_keeps_its_whole_time():
+    """The other node has had those seconds to take over, whether or not the first is back."""
+    assert longest_outage_s(with_power_failure({"a": "..xxxxxx", "b": "xxxx...."})) == 3
+    assert longest_outage_s(with_power_failure({"a": "..xxxxxx", "b": "xxxxxx.."})) == 5

@@ -1,0 +1,40 @@
+"""How many copies an engine has room for."""
+
+import pytest
+
+from straybit.targets.compose.copying.footprint import Footprint
+
+GB = 10**9
+
+
+def limit(*, counts_cores=True, **changed):
+    needs = {"memory": GB, "disk": 4 * GB, "start_s": 1}
+    plenty = {"free_memory": 60 * GB, "free_disk": 100 * GB, "cores": 2}
+    return Footprint(**needs | plenty | changed).limit(4, counts_cores=counts_cores)
+
+
+def test_all_copies_run_if_there_is_room():
+    """Then there is nothing to say."""
+    assert limit() == (4, "")
+
+
+@pytest.mark.parametrize(
+    ("changed", "count", "reason"),
+    [
+        ({"free_memory": 5 * GB}, 2, "may need 2,300 MB of memory"),
+        ({"free_memory": 0}, 1, "of memory"),
+        ({"free_disk": 13 * GB}, 3, "may need 4,000 MB of disk"),
+        ({"free_disk": 13 * GB - 1}, 2, "of disk"),
+        ({"start_s": 25}, 2, "25 s of processor time"),
+    ],
+)
+def test_the_scarcest_resource_decides(changed, count, reason):
+    """One copy is running already."""
+    assert limit(**changed)[0] == count
+    assert reason in limit(**changed)[1]
+
+
+def test_a_user_may_overload_the_cores_but_not_the_memory():
+    """The original shares that."""
+    assert limit(start_s=100, counts_cores=False)[0] == 4
+    assert limit(free_memory=0, counts_cores=False)[0] == 1
