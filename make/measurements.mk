@@ -6,7 +6,7 @@ SAMPLE ?= 1000
 LANES ?= 2
 
 ### Measurements
-.PHONY: compare-stores findings applications clients systems real-maps false-alarms recall verdicts agree census july-24
+.PHONY: compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
 .PHONY: bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
 compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md, row by row; STORE names the rows; run it under .ci/engine
 	$(BIN)/python benchmarks/matrix.py $(STORE)
@@ -14,7 +14,9 @@ compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/c
 findings: $(VENV)/.dev ## repeat the other results of docs/results on real stores; PYTEST_ARGS="-k NAME" picks some; run it under .ci/engine
 	$(BIN)/pytest benchmarks/findings $(PYTEST_ARGS)
 
-# The next five run the tests that tests/stages.toml gives to measurements.
+# The next six run the tests that tests/stages.toml gives to measurements.
+remedies: image stage-remedies ## check on real stores that each remedy turns its test green; STRAYBIT_RECORD=1 records the failures anew; run it under .ci/engine
+
 applications: image $(VENV)/.dev ## follow a value through real applications; APPLICATIONS chooses; run it under .ci/engine
 	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_APPLICATIONS='$(APPLICATIONS)' $(PYTEST) --stage applications $(PYTEST_ARGS)
 

@@ -40,10 +40,12 @@ class Suite:
         return expect_verdicts(self._project, patterns, *options)
 
 
-def expect_verdicts(project, patterns, *options):
+def expect_verdicts(project, patterns, *options, command="pytest chaos-tests"):
     """Run the tests that have a pattern, compare their verdicts, and return the output."""
     selection = " or ".join(patterns)
-    output, verdicts = run_suite(project, project.folder / "report", "-k", selection, *options)
+    output, verdicts = run_suite(
+        project, project.folder / "report", "-k", selection, *options, command=command
+    )
     print(output, verdicts)
     assert_verdicts(verdicts, patterns, output)
     return output

@@ -73,10 +73,15 @@ def run_live(project, folder, witness, expected):
     assert verdicts.keys() == expected.keys(), output
     assert not problems, "\n".join([*problems, output])
 
+    keep_recordings(report, folder)
+    return output
+
+
+def keep_recordings(report, folder):
+    """Check that a run can be recorded. With `RECORD`, replace the recordings in that folder."""
     store, _, cluster = folder.partition("/")
     kept = STORES / store / "histories" / cluster
     record(report, kept if os.environ.get(RECORD) else report / "recordings")
-    return output
 
 
 def _check_expectation(expected, verdict):

@@ -20,6 +20,7 @@ def test_a_dump_needs_a_transaction(project):
         "volumes": ["data:/var/lib/mysql", "backups:/backups", SCRIPTS],
     }
     description = {
+        "copy": True,
         "stores": {"db": {"kind": "mysql", "password": PASSWORD, "database": "shop"}},
         "backups": {
             "db": {"folder": ["/backups", "/scripts"], "backup": BACKUP, "restore": RESTORE}

@@ -6,13 +6,19 @@ import pytest
 from drafted_suite import Suite, remedies_in
 from drafting import POWER, WRITE
 
+from .._live.remedies import expect_failures
+
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 
 def test_mysql_needs_tls_between_its_nodes(project):
     """The server must accept the first option that the remedy names."""
     suite = Suite(project, "mysql", ("SOURCE_HOST", "SOURCE_SSL=0, SOURCE_HOST"))
-    output = suite.expect({WRITE: "failed .* acknowledged writes? (is|are) missing on replica"})
+    output = expect_failures(
+        project,
+        "mysql/no-tls",
+        {WRITE: "failed .* acknowledged writes? (is|are) missing on replica"},
+    )
 
     option = re.search(r"`(\w+=1)`", remedies_in(output))[1]
     suite.change(("SOURCE_SSL=0", option))

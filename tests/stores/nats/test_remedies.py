@@ -4,6 +4,8 @@ import pytest
 from drafted_suite import expect_verdicts
 from drafting import POWER, draft_suite
 
+from .._live.remedies import expect_failures
+
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 LOST = "failed .*(missing in the cop|lacked acknowledged)"
@@ -25,7 +27,7 @@ def test_a_stream_in_memory_is_told_from_one_in_files(project):
     expect_verdicts(project, {"test_it": "passed"})
 
     project.edit("storage: auto", "storage: memory")
-    output = expect_verdicts(project, {"test_it": LOST})
+    output = expect_failures(project, "nats/in-memory", {"test_it": LOST})
     assert "set `storage: file`" in output
 
 

@@ -1,8 +1,9 @@
 """The remedies that RabbitMQ's failures name are settings of its driver."""
 
 import pytest
-from drafted_suite import expect_verdicts
 from drafting import KILL, POWER, draft_suite
+
+from .._live.remedies import expect_failures
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
@@ -13,9 +14,9 @@ def test_a_classic_queue_keeps_only_persistent_messages(project):
     """Even those do not survive a power failure, as they do in a quorum queue."""
     draft_suite(project, "rabbitmq-alone", is_running=False)
     project.edit("queue_type: auto", "queue_type: classic")
-    output = expect_verdicts(project, {KILL: "passed", POWER: LOST})
+    output = expect_failures(project, "rabbitmq/classic", {KILL: "passed", POWER: LOST})
     assert "`queue_type: quorum`" in output
 
     project.edit("persistent: auto", "persistent: false")
-    output = expect_verdicts(project, {KILL: LOST})
+    output = expect_failures(project, "rabbitmq/transient", {KILL: LOST})
     assert "`persistent: true`" in output

@@ -1,8 +1,10 @@
 """Each remedy that a failure of Redis names turns its drafted test green."""
 
 import pytest
-from drafted_suite import Suite, expect_verdicts, remedies_in
+from drafted_suite import Suite, remedies_in
 from drafting import FAILOVER, KILL, POWER, WRITE
+
+from .._live.remedies import expect_failures
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -46,8 +48,9 @@ def test_sentinel_needs_a_quorum_and_clients_that_wait(project):
 def test_the_writes_of_other_shards_are_no_failover(project):
     """They go on all the time. `make findings` confirms the remedy, which takes nine nodes."""
     partial_coverage = ("--port", "--cluster-require-full-coverage no --port")
-    suite = Suite(project, "valkey-cluster", partial_coverage)
-    assert "two replicas" in remedies_in(suite.expect({FAILOVER: LOST}))
+    Suite(project, "valkey-cluster", partial_coverage)
+    output = expect_failures(project, "redis/partial-coverage", {FAILOVER: LOST})
+    assert "two replicas" in remedies_in(output)
 
 
 def test_a_kill_during_a_slow_sync_loses_writes(project):
@@ -64,7 +67,9 @@ def test_a_kill_during_a_slow_sync_loses_writes(project):
     project.write({"cache": service})
     project.init()
 
-    output = expect_verdicts(project, {KILL: LOST}, "--straybit-budgets=recovered=10s")
+    output = expect_failures(
+        project, "redis/slow-sync", {KILL: LOST}, "--straybit-budgets=recovered=10s"
+    )
 
     assert "during a slow sync" in output
     assert "--appendfsync always" in remedies_in(output)
