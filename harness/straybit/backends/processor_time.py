@@ -73,6 +73,11 @@ class ProcessorTime(msgspec.Struct, frozen=True):
             ours += _growth(self.neighbours, ticks_before)
         return max(0, busy - ours) / max(1, busy + idle)
 
+    def neighbours_since(self, before: ProcessorTime) -> float:
+        """Return the share of all processors, from 0 to 1, that neighbours took since `before`."""
+        total = self.busy - before.busy + self.idle - before.idle
+        return _growth(self.neighbours, {**before.ours, **before.neighbours}) / max(1, total)
+
     def idle_since(self, before: ProcessorTime) -> float:
         """Return the share of all processors, from 0 to 1, that was idle since `before`.
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Self
 
-from straybit.backends.processor_time import MIN_IDLE_SHARE, measure_time
+from straybit.backends.processor_time import MIN_IDLE_SHARE, ProcessorTime, measure_time
 from straybit.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
 from straybit_faults.client import ProxyError, ProxyServer
 
@@ -25,6 +25,10 @@ MAX_SHARE_OF_OTHER_PROGRAMS = 0.3
 """Share of processor time above which other programs may cause timeouts."""
 OVERLOAD_AFTER_S = 3.0
 """How long the processors must be fully busy for the machine to count as overloaded."""
+CROWDED_BELOW_IDLE_SHARE = 0.25
+"""With less idle time, a process often has to wait for a processor."""
+MIN_SHARE_OF_OTHER_TESTS = 0.02
+"""Workers that only wait take less."""
 MAX_LOSSES = 10_000
 """How many of the latest losses a watch keeps. A busy machine adds one or two each second."""
 PING_INTERVAL_S = 0.25
@@ -48,6 +52,7 @@ class HostWatch:
     `losses` says when each stall, load or overload took place.
     `proxy` can stall without this process, since the engine may be another machine.
     That counts as a stall of this one.
+    If it `has_company`, `crowding` tells whether other tests of the run were part of a load.
     `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds.
     Tests replace `sleep` and `clock`.
     """
@@ -57,6 +62,7 @@ class HostWatch:
         stall_s: float,
         *,
         proxy: ProxyServer | None = None,
+        has_company: bool = False,
         look_s: float = SAMPLE_INTERVAL_S,
         sleep: Callable[[float], bool] | None = None,
         clock: Callable[[], float] = time.monotonic,
@@ -75,6 +81,8 @@ class HostWatch:
         self.late_s = 0.0
         self.taken = 0.0
         self.full_s = 0.0
+        self._has_company = has_company
+        self.crowding = ""
         self._losses: deque[LostTime] = deque(maxlen=MAX_LOSSES)
         self._busy_at: float | None = None  # the time of the latest sample, if that found load
         self._lock = threading.Lock()
@@ -151,8 +159,14 @@ class HostWatch:
                 taken = sample.others_since(previous)
                 self._add_sample(measured_until, now, taken=taken, last_idle_at=last_idle_at)
                 measured_until = now
+                self._note_crowding(sample, previous)
             previous = sample
             sampled_at = now
+
+    def _note_crowding(self, sample: ProcessorTime, previous: ProcessorTime) -> None:
+        is_busy = self._has_company and sample.idle_since(previous) < CROWDED_BELOW_IDLE_SHARE
+        if is_busy and sample.neighbours_since(previous) > MIN_SHARE_OF_OTHER_TESTS:
+            self.crowding = "other tests ran at the same time, and the processors were busy"
 
     def _add_sample(self, began: float, ended: float, *, taken: float, last_idle_at: float) -> None:
         losses = []

@@ -106,7 +106,8 @@ def get_system(
     If its description is to blame, later tests fail in the same way without another attempt.
     """
     from straybit.pytest_plugin.side_by_side.worker import WORKER  # noqa: PLC0415 - as below
-    from straybit.targets.compose.copying.starters import CopyStarters  # noqa: PLC0415 - as above
+    from straybit.targets.compose.copying.starters import CopyStarters  # noqa: PLC0415 - as below
+    from straybit.targets.compose.system.host import ComposeHost  # noqa: PLC0415 - as below
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow, and the reference cluster does not need it
     from straybit.targets.start import ReusableSystem, start_reusable  # noqa: PLC0415 - as above
 
@@ -123,7 +124,7 @@ def get_system(
     if worker and attempts.runs_alone:
         systems.stop_systems()  # an idle copy would still be a load for the others that wait
         worker.await_others()
-    attempts.has_company = worker is not None and not attempts.runs_alone
+    attempts.has_company = bool(worker and worker.has_company and not attempts.runs_alone)
     start = partial(
         start_reusable,
         resolved,
@@ -144,6 +145,8 @@ def get_system(
         elif name and isinstance(error, TargetError) and not needs_seal:
             mistakes[name] = reason
     else:
+        if isinstance(host := reusable.system.backend, ComposeHost):
+            host.has_company = attempts.has_company
         return reusable.system
     pytest.fail(reason, pytrace=False)
 

@@ -12,9 +12,8 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 
 HEAD = """
 import json, os, pathlib, subprocess
-from straybit import InvalidTrial, Kill, PowerLoss, Restart
+from straybit import Kill, PowerLoss, Restart
 from straybit.backends.clock import LIVE
-from straybit.chaos.errors import Retry
 
 def note(name, **facts):
     with open("events", "a") as file:
@@ -43,19 +42,27 @@ def test_second(cluster):
 """
 LATE = """
 def test_late(cluster):
-    if not os.path.exists("late"):
-        await_note("lossy")
-        note("late")
-        raise InvalidTrial("the processors were fully busy; it was late", retry=Retry.SLOWER)
-    note("again")
+    is_first = not os.path.exists("late")
+    note("late" if is_first else "again")
+    await_note("busy")
+    try:
+        with cluster.trial(Kill("db")) as trial:
+            trial.watch(2)
+        trial.expect_recovered(within_s=0.01 if is_first else 30)
+    finally:
+        pathlib.Path("judged").touch()
 
 def test_lossy(cluster):
-    note("lossy")
-    await_note("late")
-    with cluster.trial(PowerLoss("db")) as trial:
-        trial.watch(1)
-    note("lost")
-    raise InvalidTrial("the processors were fully busy; it was late", retry=Retry.SLOWER)
+    spin = "while [ ! -e judged ]; do :; done"
+    loads = [subprocess.Popen(spin, shell=True) for _ in range(os.cpu_count())]
+    note("busy")
+    try:
+        with cluster.trial(PowerLoss("db")) as trial:
+            trial.watch(1)
+        trial.expect_recovered(within_s=0.01)
+    finally:
+        [load.wait() for load in loads]
+        note("lost")
 """
 FULL = """
 def test_full(cluster):
@@ -132,8 +139,8 @@ def test_a_missed_limit_runs_again_alone_but_lost_data_counts(project, suite):
     """The second attempt waits for the end of the other test."""
     output = project.run(suite(LATE), exit_codes=[1])
 
-    assert [event["name"] for event in events_in(project)] == ["lossy", "late", "lost", "again"]
-    assert "test_late has no verdict: the processors were fully busy" in output
+    assert [event["name"] for event in events_in(project)] == ["late", "busy", "lost", "again"]
+    assert "test_late has no verdict: other tests ran at the same time" in output
     assert output.count("It runs once more, alone.") == 1
     assert "1 failed, 1 passed" in output
 

@@ -112,6 +112,8 @@ def net_time_s(history: TrialHistory, seconds: float, *, since: float) -> float:
 
 def excuse_delay(history: TrialHistory, took_s: float, *, since: float, limit_s: float) -> str:
     """Return the load that explains why an event came too late, or an empty string."""
+    if history.load.crowding:
+        return history.load.crowding
     if net_time_s(history, took_s, since=since) > limit_s:
         return ""
     return history.load.excuse or history.load.overload
@@ -119,6 +121,8 @@ def excuse_delay(history: TrialHistory, took_s: float, *, since: float, limit_s:
 
 def excuse_absence(history: TrialHistory, waited_s: float, *, since: float, limit_s: float) -> str:
     """Return the load that explains why an event has not come yet, or an empty string."""
+    if history.load.crowding:
+        return history.load.crowding
     if history.traits.collapses_under_load:
         return history.load.excuse
     is_early = time_left_s(history.load, limit_s, since=since, at=since + waited_s) > 0

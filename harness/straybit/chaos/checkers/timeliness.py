@@ -83,7 +83,7 @@ def judge_recovery(
     return RecoveryVerdict(
         Timing.UNCLEAR,
         f"{_describe_bounds(final)}, {expected}. {final.why_vague}",
-        retry=Retry.SLOWER if load.excuse or load.overload else Retry.NEVER,
+        retry=Retry.SLOWER if load.was_busy else Retry.NEVER,
     )
 
 

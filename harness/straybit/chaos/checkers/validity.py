@@ -169,7 +169,7 @@ def blame_host(findings: TrialFindings) -> str:
 def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collection[Outcome]) -> str:
     """Return the load without which a harmless outcome could have been an expected one, or ""."""
     if outcome is Outcome.DEGRADED and findings.clients.lost:
-        return findings.history.load.excuse
+        return findings.history.load.excuse or findings.history.load.crowding
     if Outcome.DEGRADED in {outcome, *expected}:
         return judge_recovery(findings).excuse
     return ""
@@ -185,7 +185,7 @@ def choose_retry(findings: TrialFindings) -> Retry:
         return Retry.SLOWER if did_badly else Retry.AGAIN
     if _is_aim_wrong(findings):
         return Retry.NEVER
-    return Retry.SLOWER if history.load.excuse or history.load.overload else Retry.NEVER
+    return Retry.SLOWER if history.load.was_busy else Retry.NEVER
 
 
 def _is_aim_wrong(findings: TrialFindings) -> bool:

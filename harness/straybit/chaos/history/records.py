@@ -219,8 +219,15 @@ class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
     taken: float = 0.0
     excuse: str = ""
     overload: str = ""
+    crowding: str = ""
+    """The load of other tests on their copies. It explains any delay: a run alone will tell."""
     losses: tuple[LostTime, ...] | None = None
     """These may overlap. None if the times are unknown, as in histories up to version 0.7."""
+
+    @property
+    def was_busy(self) -> bool:
+        """Whether there was any kind of load."""
+        return bool(self.excuse or self.overload or self.crowding)
 
 
 class Doubt(msgspec.Struct, frozen=True):

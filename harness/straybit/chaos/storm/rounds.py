@@ -8,6 +8,7 @@ import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.table import describe_harm
+from straybit.chaos.checkers.timeliness import judge_recovery
 from straybit.chaos.checkers.validity import choose_retry, host_problems
 from straybit.chaos.errors import InvalidTrial, LateHarmError, Retry, TargetError
 from straybit.chaos.faults.plan import Step, bind
@@ -18,7 +19,7 @@ from straybit.chaos.steady import PROBES
 from straybit.chaos.storm.plans import RoundPlan
 from straybit.chaos.storm.source import describe_plan
 from straybit.chaos.storm.verdicts import find_gaps, judge_round
-from straybit.chaos.trial.deadline import Deadline
+from straybit.chaos.trial.deadline import Deadline, load_of
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
@@ -91,7 +92,7 @@ class Rounds:
                 if not had_faults or self._has_other_cause(began, load=host.excuse):
                     raise InvalidTrial(
                         f"round {round_.number} could not begin: {round_.reason}",
-                        retry=Retry.SLOWER if host.excuse else Retry.NEVER,
+                        retry=Retry.SLOWER if load_of(host).was_busy else Retry.NEVER,
                     )
                 if deadline.has_passed():
                     raise LateHarmError(
@@ -197,6 +198,16 @@ class Rounds:
                 f"of the storm: {harm}",
                 retry=self.retry,
             )
+        if judge_recovery(findings).excuse:
+            self.require_solitude(round_.number, round_.reason)
+
+    def require_solitude(self, number: int, doubt: str) -> None:
+        """Raise InvalidTrial if other tests may be why a round has missed a limit.
+
+        They excuse any delay, so the other rounds must not outvote this one.
+        """
+        if self._histories[number].load.crowding:
+            raise InvalidTrial(f"round {number} of the storm: {doubt}", retry=Retry.SLOWER)
 
 
 def _time_to_watch(plan: RoundPlan) -> float:

@@ -14,7 +14,7 @@ import msgspec
 from straybit.chaos.checkers.data.catalog import require_promise, workload_for
 from straybit.chaos.checkers.data.protocol import ISOLATION_LEVELS, Promise
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.errors import InvalidTrial, LateHarmError, TrialFailed, UnsupportedError
+from straybit.chaos.errors import InvalidTrial, LateHarmError, Retry, TrialFailed, UnsupportedError
 from straybit.chaos.faults.plan import Step
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.site import Site
@@ -211,6 +211,8 @@ class StormTrial:
                 if verdict is RoundVerdict.FAILED:
                     record.budget_s = limit_s
                     self._fail(round_.number, doubts[round_.number])
+                if verdict is RoundVerdict.UNPROVEN:
+                    self._rounds.require_solitude(round_.number, doubts[round_.number])
         if doubt := describe_majority(record, doubts, "have no timed recovery"):
             assert self._site.system is not None, "rounds have run on it"
             self._void(f"{doubt}\n{self._site.system.probe_advice}".strip())
@@ -226,6 +228,8 @@ class StormTrial:
                 check_outage(self._rounds.history_of(number), limit_s)
             except InvalidTrial as error:
                 doubts[number] = error.reason
+                if error.retry is Retry.SLOWER:
+                    self._rounds.require_solitude(number, error.reason)
             except TrialFailed as failure:
                 self._fail(number, str(failure), last_line=f"trial.expect_outage({at_most_s=})")
         if doubt := describe_majority(self.record, doubts, "have no measured outage"):

@@ -73,11 +73,13 @@ def load_of(watch: Watch, earlier: MachineLoad | None = None) -> MachineLoad:
     """
     earlier = earlier or MachineLoad()
     losses = watch.losses if isinstance(watch, HostWatch) else None
+    crowding = watch.crowding if isinstance(watch, HostWatch) else ""
     if earlier.losses is None and (earlier.excuse or earlier.overload):
         losses = None
     return MachineLoad(
         excuse=watch.excuse or earlier.excuse,
         overload=watch.overload or earlier.overload,
+        crowding=crowding or earlier.crowding,
         late_s=max(watch.late_s, earlier.late_s),
         taken=max(watch.taken, earlier.taken),
         losses=None if losses is None else (*(earlier.losses or ()), *losses),

@@ -11,6 +11,7 @@ from typing import Self
 from straybit.backends import StillRunningError
 from straybit.backends.exit_tracker import ENGINE
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed
+from straybit.chaos.trial.deadline import load_of
 from straybit.chaos.workload.s3_clients import UNPROCESSED_CODES, Reply
 from straybit.target import Backend
 from straybit_faults.client import ProxySilentError
@@ -61,7 +62,8 @@ class StarvationWatch:
         is_unserved = isinstance(error, self._timeouts) or self._is_last_request_lost()
         if isinstance(error, TrialFailed) or not is_unserved:
             return ""
-        load = self._host.excuse or self._host.overload
+        measured = load_of(self._host)
+        load = measured.excuse or measured.overload or measured.crowding
         return f"{load}, and the last request was not served" if load else ""
 
     def _is_last_request_lost(self) -> bool:

@@ -32,6 +32,8 @@ class Worker:
         given = config.workerinput  # type: ignore[attr-defined]
         self._channel = given[keys.CHANNEL]
         self.owner: str = given[keys.OWNER]
+        self.has_company: bool = given["workercount"] > 1
+        """Whether other tests may run beside its own."""
         self._replies: SimpleQueue[Reply] = SimpleQueue()
         self._has_claimed = False
         self._claimed: pytest.Item | None = None
@@ -85,6 +87,7 @@ class Worker:
     @pytest.hookimpl(tryfirst=True)  # before xdist tells the controller
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         """Name the tests that should begin early."""
+        self.has_company &= len(session.items) > 1
         storms = [number for number, item in enumerate(session.items) if uses_fault(item, Storm)]
         self.send(messages.Collected(storms))
 

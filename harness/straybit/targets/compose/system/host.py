@@ -50,6 +50,8 @@ class ComposeHost(TargetHost):
     name = "docker"
     clock = LIVE
     fronted = False
+    has_company = False
+    """Whether other tests may run beside the present one, on other copies."""
 
     def __init__(self, services: ComposeServices, proxy: ProxyServer, seed: int) -> None:
         self.services = services
@@ -229,7 +231,7 @@ class ComposeHost(TargetHost):
 
     def watch_host(self) -> HostWatch:
         """See Backend."""
-        return HostWatch(STALL_S, proxy=self.proxy)
+        return HostWatch(STALL_S, proxy=self.proxy, has_company=self.has_company)
 
     def names(self) -> list[str]:
         """Return the names of all containers and nodes."""
