@@ -61,7 +61,7 @@ def refuse_shared_application(item: pytest.Item, target: object) -> None:
         "application, and break each other's trials. Test copies of it, with `copy: true` in "
         "x-straybit. Or run with -n 0, or split the suite over CI jobs with "
         "pytest-split (--splits 3 --group 1), and merge their folders with "
-        '`straybit report`. See "Split a suite over several jobs" in docs/tutorial/ci.md.'
+        "`straybit report`. See docs/reference/side-by-side.md."
     )
     item.stash[_REFUSAL] = item.session.shouldstop = message
     pytest.fail(message, pytrace=False)

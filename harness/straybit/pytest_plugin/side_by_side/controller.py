@@ -43,7 +43,7 @@ def count_workers() -> int:
 
 
 class Controller:
-    """A plugin. Unless it `is_automatic`, only memory and disk limit the user's number of copies.
+    """A plugin. It `is_automatic` unless the user has chosen the number of workers.
 
     Each worker's messages arrive in a thread of its own. `lock` guards all members.
     """
@@ -149,7 +149,7 @@ class Controller:
 
     def _make_room(self, name: str, footprint: Footprint) -> None:
         wanted = len(self._config.getoption("tx"))
-        self.rota.places, reason = footprint.limit(wanted, counts_cores=self._is_automatic)
+        self.rota.places, reason = footprint.limit(wanted, is_automatic=self._is_automatic)
         if reason and len(self.rota.order) > self.rota.places:
             tests = f"{self.rota.places} tests" if self.rota.places > 1 else "one test"
             self._show(name, Line(f"straybit: Running only {tests} at a time, since {reason}."))

@@ -87,7 +87,7 @@ def start_compose(
         hints = read_hints(application, Hints(), announce)
         hints = msgspec.structs.replace(hints, groups={**hints.groups, **more_groups})
         untested = check_text(application.model, hints, skips_blanks=skips_blanks)
-        hints = without_services(hints, untested)
+        described = hints = without_services(hints, untested)
         is_only_for_disaster = needs_seal and reach.lacks_seal(hints)
         if is_only_for_disaster:
             hints, function = reach.sealed(application, hints, target.traffic)
@@ -131,7 +131,7 @@ def start_compose(
                 system.is_only_for_disaster = is_only_for_disaster
                 if session.services.copy and isinstance(session.disks, CopyDisks):
                     capacity = session.disks.measure_capacity()
-                    starters.share(session.services.copy, private_bytes=capacity)
+                    starters.share(session.services.copy, described, private_bytes=capacity)
                 if not session.disks.may_keep_data():
                     removal.pop_all()  # deleting each object is slow
                 try:

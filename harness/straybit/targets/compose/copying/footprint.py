@@ -29,9 +29,14 @@ class Footprint(msgspec.Struct, frozen=True, kw_only=True):
     free_memory: int
     free_disk: int
     cores: int
+    calls_outside: bool = False
+    """Whether copies could meet each other's data in a host of `may_call`."""
 
-    def limit(self, wanted: int, *, counts_cores: bool) -> tuple[int, str]:
-        """Return how many copies may run at once, and the reason if that is fewer than `wanted`."""
+    def limit(self, wanted: int, *, is_automatic: bool) -> tuple[int, str]:
+        """Return how many copies may run at once, and the reason if that is fewer than `wanted`.
+
+        A number that the user has chosen only yields to memory and disk.
+        """
         memory = self.memory * MEMORY_GROWTH + HARNESS_BYTES
         spare_memory = self.free_memory + self.memory - MEMORY_RESERVE_BYTES
         spare_disk = self.free_disk - DISK_RESERVE_BYTES
@@ -40,7 +45,9 @@ class Footprint(msgspec.Struct, frozen=True, kw_only=True):
             (spare_memory // memory, _lack("memory", memory, spare_memory)),
             (spare_disk // max(1, self.disk), _lack("disk", self.disk, spare_disk)),
         ]
-        if counts_cores and self.start_s:
+        if is_automatic and self.calls_outside:
+            limits.append((1, "the copies would share the hosts of `may_call`. -n overrides that"))
+        if is_automatic and self.start_s:
             reason = (
                 f"a copy takes {self.start_s:.0f} s of processor time to start. -n overrides that"
             )

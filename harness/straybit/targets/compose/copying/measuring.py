@@ -39,7 +39,9 @@ def measure_usage(engine: Engine, ids: Iterable[str]) -> Usage:
     return Usage(memory, nanoseconds / 10**9)
 
 
-def measure_footprint(copy: ContainerGroup, image: str, *, disk: int) -> Footprint:
+def measure_footprint(
+    copy: ContainerGroup, image: str, *, disk: int, calls_outside: bool
+) -> Footprint:
     """Measure a copy that has just begun to work, and can fill `disk` bytes."""
     engine = copy.engine
     ids = [summary.id for summary in copy.summaries("running")]
@@ -50,10 +52,11 @@ def measure_footprint(copy: ContainerGroup, image: str, *, disk: int) -> Footpri
     return Footprint(
         memory=usage.memory or UNCOUNTED_BYTES * len(ids),
         disk=disk,
+        calls_outside=calls_outside,
         start_s=usage.processor_s,
         free_memory=room.memory,
         free_disk=room.disk,
-        cores=engine.ask(lambda api: api.info(), "the engine cannot be asked").get("NCPU") or 1,
+        cores=engine.info().get("NCPU") or 1,
     )
 
 

@@ -61,7 +61,7 @@ class CopyStarters:
             self._starters[key] = CopyStarter(seed, say, is_sealed=is_sealed)
         return self._starters[key]
 
-    def share(self, copy: ApplicationCopy, *, private_bytes: int) -> None:
+    def share(self, copy: ApplicationCopy, hints: Hints, *, private_bytes: int) -> None:
         """Give the seed of a copy that works to the keeper, unless that has one.
 
         `private_bytes` is the size of its private disks. Raises EngineError.
@@ -71,7 +71,10 @@ class CopyStarters:
         key = _key_of(copy.original, is_sealed=True)
         starter = self._starters[key]
         seed = starter.seed
-        footprint = measure_footprint(copy, seed.image, disk=seed.size + private_bytes)
+        may_call = bool(hints.may_call)
+        footprint = measure_footprint(
+            copy, seed.image, disk=seed.size + private_bytes, calls_outside=may_call
+        )
         starter.may_concede = False
         handover = Handover(key=key, starter=_pack(starter), removal=seed.removal)
         self.keeper.keep_seed(handover, footprint)

@@ -167,7 +167,7 @@ ORDER = (
 )
 """The quickest tests, and those that fail most often, come first.
 
-The roll precedes the faults of disks, whose preparation would empty volatile data unnoticed.
+In place, the roll precedes the faults of disks, which would empty volatile data unnoticed.
 A cluster that fails one of the last three may stay damaged.
 """
 FAULTS = (

@@ -7,10 +7,10 @@ from straybit.targets.compose.copying.footprint import Footprint
 GB = 10**9
 
 
-def limit(*, counts_cores=True, **changed):
+def limit(*, is_automatic=True, **changed):
     needs = {"memory": GB, "disk": 4 * GB, "start_s": 1}
     plenty = {"free_memory": 60 * GB, "free_disk": 100 * GB, "cores": 2}
-    return Footprint(**needs | plenty | changed).limit(4, counts_cores=counts_cores)
+    return Footprint(**needs | plenty | changed).limit(4, is_automatic=is_automatic)
 
 
 def test_all_copies_run_if_there_is_room():
@@ -26,6 +26,7 @@ def test_all_copies_run_if_there_is_room():
         ({"free_disk": 13 * GB}, 3, "may need 4,000 MB of disk"),
         ({"free_disk": 13 * GB - 1}, 2, "of disk"),
         ({"start_s": 25}, 2, "25 s of processor time"),
+        ({"calls_outside": True}, 1, "may_call"),
     ],
 )
 def test_the_scarcest_resource_decides(changed, count, reason):
@@ -36,5 +37,5 @@ def test_the_scarcest_resource_decides(changed, count, reason):
 
 def test_a_user_may_overload_the_cores_but_not_the_memory():
     """The original shares that."""
-    assert limit(start_s=100, counts_cores=False)[0] == 4
-    assert limit(free_memory=0, counts_cores=False)[0] == 1
+    assert limit(start_s=100, calls_outside=True, is_automatic=False)[0] == 4
+    assert limit(free_memory=0, is_automatic=False)[0] == 1
