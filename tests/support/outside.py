@@ -8,8 +8,8 @@ from contextlib import contextmanager
 
 from tenacity import Retrying, retry_if_result, stop_after_delay, wait_fixed
 
-WHO = "$$(grep -q -e -copy- /proc/self/mountinfo && echo copy || echo own)"
-"""In a compose file, a shell word that tells a container of a copy by its volumes."""
+WHO = "$$(grep -q -e -copy- -e /files /proc/self/mountinfo && echo copy || echo own)"
+"""In a compose file, a shell word that tells a container of a copy by its volumes or private disks."""
 
 
 def docker(*words):

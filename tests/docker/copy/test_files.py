@@ -164,7 +164,7 @@ for number in itertools.count():
 
 def start_counter(project, *, rest_s, **description):
     """It counts in two volumes and in its layer. In a copy, it stays at what it has found."""
-    script = f"grep -q -e -copy- /proc/self/mountinfo || python -c '{COUNTER}' {rest_s}"
+    script = f"grep -q -e -copy- -e /files /proc/self/mountinfo || python -c '{COUNTER}' {rest_s}"
     app = service(script, volumes=["first:/first", "second:/second"])
     keys = {"x-straybit": {"copy": True, **description}}
     project.write({"app": app}, volumes={"first": {}, "second": {}}, **keys)

@@ -153,9 +153,9 @@ def test_tests_reach_the_copy_and_can_keep_it(project):
     assert "1 failed, 1 passed" in output
     assert project.run(f"{EXEC} db redis-cli get mine") == "1\n"
     kept = re.search(r"`(docker compose -p \S+) ps`", output)[1]
-    (run,) = leftovers(project)
     assert project.run(f"{kept} exec -T db redis-cli get mine") == "3\n"
-    project.run(f"straybit sweep --run {run}")
+    for run in sorted(leftovers(project)):  # as a plain sweep does, which would hit other tests
+        project.run(f"straybit sweep --run {run}")
     assert not leftovers(project)
 
 
