@@ -154,8 +154,7 @@ def test_tests_reach_the_copy_and_can_keep_it(project):
     assert project.run(f"{EXEC} db redis-cli get mine") == "1\n"
     kept = re.search(r"`(docker compose -p \S+) ps`", output)[1]
     assert project.run(f"{kept} exec -T db redis-cli get mine") == "3\n"
-    for run in sorted(leftovers(project)):  # as a plain sweep does, which would hit other tests
-        project.run(f"straybit sweep --run {run}")
+    project.run("straybit sweep")
     assert not leftovers(project)
 
 
