@@ -84,6 +84,15 @@ def test_two_tests_run_alone_one_after_the_other():
     assert rota.choose_alone() == "b"
 
 
+def test_nobody_waits_for_a_worker_that_has_stopped():
+    """With `-x`, it leaves without asking for another test."""
+    rota = rota_of(2, "ab", places=2)
+    rota.wait_for_others("a")
+    rota.end_test("b")
+    rota.leave("b")
+    assert rota.choose_alone() == "a"
+
+
 def test_nobody_waits_for_a_dead_worker():
     """It may even die while it is alone."""
     rota = rota_of(2, "ab", places=2)

@@ -97,6 +97,13 @@ class Controller:
                 raise session.Failed(session.shouldfail) from None
             raise
 
+    def pytest_testnodedown(self, node: WorkerController) -> None:
+        """Give out no further test once a worker has stopped the run."""
+        output = vars(node).get("workeroutput", {})
+        if output.get("shouldstop") or output.get("exitstatus") == pytest.ExitCode.INTERRUPTED:
+            with self.lock:
+                self.rota.withdraw()
+
     @pytest.hookimpl(tryfirst=True)  # before xdist kills the workers
     def pytest_sessionfinish(self) -> None:
         """Stop any worker that still runs, and wait until it has cleaned up."""
@@ -117,6 +124,8 @@ class Controller:
         if isinstance(message, messages.Finished):
             self._show(name, messages.Idle())
         with self.lock:
+            if self._session.shouldfail or self._session.shouldstop:
+                self.rota.withdraw()
             self._handle(name, message)
             self.advance()
 
@@ -125,8 +134,6 @@ class Controller:
             case messages.Collected(long):
                 self.long_tests = long
             case messages.Claim():
-                if self._config.pluginmanager.getplugin("dsession").shouldstop:
-                    self.rota.withdraw()
                 self._send(name, Reply(test=self.rota.claim(name)))
             case messages.TestEnded():
                 self.rota.end_test(name)
@@ -139,6 +146,7 @@ class Controller:
                 self._send(name, Reply())
                 self._make_room(name, footprint)
             case messages.Finished():
+                self.rota.leave(name)
                 self._channels.pop(name, None)
                 self.lock.notify_all()
 

@@ -14,10 +14,11 @@ class _Worker:
     position: int = -1
     """The place of its last claim in the order. A worker cannot go back."""
     has_asked_in_vain: bool = False
+    has_left: bool = False
 
     @property
     def is_done(self) -> bool:
-        return self.has_asked_in_vain and not self.tests
+        return self.has_left or (self.has_asked_in_vain and not self.tests)
 
 
 def order_tests(count: int, long: Collection[int]) -> list[int]:
@@ -88,6 +89,11 @@ class Rota:
         """Give out no further test."""
         self._unclaimed.clear()
 
+    def leave(self, name: str) -> None:
+        """Note that a worker runs nothing more, even if it has not asked for every test."""
+        if name in self._admitted:
+            self._admitted[name].has_left = True
+
     def remove(self, name: str) -> int | None:
         """Forget a worker that has exited. Return the test that it was running, if any."""
         for queue in (self._queued, self._waiting):
@@ -95,11 +101,10 @@ class Rota:
                 queue.remove(name)
         if self._alone == name:
             self._alone = ""
-        running, *claimed = self._admitted.pop(name, _Worker()).tests or [None]
-        for test in claimed:
-            assert test is not None
+        tests = list(self._admitted.pop(name, _Worker()).tests)
+        for test in tests[1:]:
             self.offer_again(test)
-        return running
+        return tests[0] if tests else None
 
     # -- alone -------------------------------------------------------------------------------------
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 import select
 import subprocess
+import threading
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from tempfile import TemporaryFile
@@ -50,6 +51,7 @@ class AgentProcess:
         words = ["docker", "run", "--interactive", "--rm", f"--name={self.name}"]
         words += [f"--label={key}={value}" for key, value in {AGENT: "", **labels}.items()]
         words += arguments
+        self._lock = threading.Lock()
         self._errors = TemporaryFile()  # noqa: SIM115 - `close` closes it
         self._client = subprocess.Popen(
             words,
@@ -67,7 +69,7 @@ class AgentProcess:
 
     def do(self, request: _Request) -> object:
         """Perform a request; Ctrl-C waits for it. Raises VolumeRefusedError and EngineError."""
-        with DeferredSignals():
+        with DeferredSignals(), self._lock:
             line = self._exchange(msgspec.json.encode(request) + b"\n")
         reply = _REPLY.decode(line)
         if reply.refusal:

@@ -64,7 +64,7 @@ class CopyDisks(ClusterDisks):
     def _describe_full_disks(self) -> Iterator[str]:
         """The user's own disk would have had more room."""
         if isinstance(self._private, PrivateDisks) and self._private.agent.is_running:
-            with suppress(BackendError):  # the next fault of a disk reports that
+            with suppress(BackendError, VolumeRefusedError):  # the next fault reports that
                 for volume in self._private.agent.ask(ListFull(), list[str]):
                     users = ", ".join(self.users_of([volume])) or "a job"
                     yield f"the private disk of {users} is full, although no fault has filled it"
