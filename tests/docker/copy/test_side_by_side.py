@@ -10,8 +10,10 @@ from outside import eventually, leftovers
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 
+LOSETUP = "losetup --list --raw --noheadings --output=NAME,BACK-INO"
+"""Each image has its own inode, although devices are used again."""
 HEAD = """
-import json, os, pathlib, subprocess
+import json, os, pathlib, pytest, subprocess
 from straybit import Kill, PowerLoss, Restart
 from straybit.backends.clock import LIVE
 
@@ -22,11 +24,16 @@ def note(name, **facts):
 
 def await_note(name):
     assert LIVE.wait_until(pathlib.Path(name).exists, 120)
+
+@pytest.fixture(autouse=True)
+def note_disk(cluster):
+    device = cluster.exec("db", "df --output=source /data").split()[-1]
+    subprocess.run(f"{LOSETUP} {device} >>disks", shell=True, check=True)
 """
 TOGETHER = """
 def meet(cluster, name, other):
     volumes = subprocess.check_output("docker volume ls --quiet", shell=True, text=True).split()
-    seen = cluster.exec("db", "redis-cli get a; df /data").split()
+    seen = cluster.exec("db", "redis-cli get a").strip()
     note(name, copy=os.environ["COMPOSE_PROJECT_NAME"], volumes=volumes, seen=seen)
     await_note(other)
 
@@ -93,20 +100,19 @@ def suite(project):
     project.write({"db": db}, volumes={"db": {}}, **{"x-straybit": description})
     project.run("docker compose up --wait")
     project.run("docker compose exec -T db redis-cli set a precious")
-    devices = loop_devices()
 
     def write(tests):
-        (project.folder / "test_it.py").write_text(HEAD + tests)
+        (project.folder / "test_it.py").write_text(f"{LOSETUP=}\n{HEAD}{tests}")
         return "pytest --straybit-target=compose.yaml --straybit-report=report"
 
     yield write
-    eventually(lambda: not leftovers(project) and loop_devices() <= devices, 60)
+    disks = set((project.folder / "disks").read_text().splitlines())
+    assert disks
+    eventually(lambda: not leftovers(project) and disks.isdisjoint(loop_devices()), 60)
 
 
 def loop_devices():
-    """Each image has its own inode, although devices are used again."""
-    listing = ["losetup", "--list", "--noheadings", "--output=NAME,BACK-INO"]
-    return set(subprocess.check_output(listing, text=True).splitlines())
+    return subprocess.check_output(LOSETUP.split(), text=True).splitlines()
 
 
 def events_in(project):
@@ -121,9 +127,7 @@ def test_two_tests_run_at_once_and_share_one_seed_and_one_report(project, suite)
     first, second = events_in(project)
     assert first["copy"] != second["copy"]
     assert sum(f"{project.name}-seed-" in volume for volume in second["volumes"]) == 1
-    for words in (first["seen"], second["seen"]):
-        assert words[0] == "precious"
-        assert any(word.startswith("/dev/loop") for word in words)
+    assert first["seen"] == second["seen"] == "precious"
     assert "Restarting" not in output
     assert "Restoring" not in output
 
