@@ -29,7 +29,7 @@ systems: stage-systems ## repeat the main findings in etcd, NATS, PostgreSQL, Va
 
 real-maps: image stage-real-maps ## repeat the checksum maps of Serf and Garage; run it under .ci/engine
 
-false-alarms: image stage-false-alarms ## run disrupt on correct applications, and 100 times without a fault; run it under .ci/engine
+false-alarms: image stage-false-alarms ## run disrupt on correct applications, and 100 times without a fault; also storms and backups on correct stores; run it under .ci/engine
 
 recall: $(VENV)/.dev ## run straybit on published bugs; PAIRS chooses; run it as `.ci/engine make recall`
 	$(BIN)/python benchmarks/recall/run.py --jobs $(or $(JOBS),1) $(PAIRS)
