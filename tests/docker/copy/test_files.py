@@ -28,7 +28,7 @@ def await_file(project, name, path):
 
 
 def test_each_kind_of_place_is_copied_and_stays_what_it_is(project, copy_of):
-    """The copy then overwrites all of them, and takes its volumes down with it."""
+    """The copy then overwrites all of them, and tries to take its volumes down with it."""
     for folder in ("bind/inner", "device", "settings"):
         (project.folder / folder).mkdir(parents=True)
     (project.folder / "single").write_text("")
@@ -68,7 +68,8 @@ def test_each_kind_of_place_is_copied_and_stays_what_it_is(project, copy_of):
         kept = project.run(f"{EXEC} app grep -ls other {files}", exit_codes=[2]).split()
         assert kept == ["/plain/f", "/named/f", "/device/f", "/bind/inner/f", "/single"]
         assert project.run(f"{EXEC} app hostname") != host_name
-        project.run("docker compose down --volumes --timeout=0")
+        refusal = project.run("docker compose down --volumes --timeout=0", exit_codes=[1])
+        assert "device or resource busy" in refusal  # a private disk is mounted there
 
     assert project.run(read) == "mine\n" * 8
 
