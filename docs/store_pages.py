@@ -14,11 +14,11 @@ from typing import NamedTuple
 import msgspec
 from msgspec import inspect
 
-from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.connections.connection import Kind
 from straybit.stores.catalog import driver_for
 from straybit.stores.facts import FailoverMode, KnownStore, Weakness
 from straybit.stores.settings import StoreSettings
-from straybit.targets.compose.scaffold import templates
+from straybit.targets.compose.drafting import templates
 
 ROOT = Path(__file__).parents[1]
 COMPARISON = ROOT / "docs/results/clusters.md"

@@ -165,7 +165,7 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `member_names` lists the values that only name the next one, as in a hash of Redis.
     `reset_command` is a shell command that removes the data of the resource `{}`.
     `row_reader` is `package.module:callable`, which takes a `StoreAccess`,
-    and returns a `RowReader` for the server's data; see `straybit.engine.state.stores`.
+    and returns a `RowReader` for the server's data; see `straybit.engine.state.readers`.
     `redelivery_s` returns the time after which a broker delivers an unfinished job again,
     if a message tells. That may be any message, also one of the set-up.
     `effects` returns a reader for a new connection, if only the traffic shows what a server did.

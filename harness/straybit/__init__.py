@@ -35,9 +35,9 @@ if TYPE_CHECKING:
     from straybit.chaos.storm.trial import StormTrial
     from straybit.chaos.storm.value import Storm
     from straybit.chaos.trial.trial import Trial
-    from straybit.chaos.workload.stores.broker_client import BrokerClient
-    from straybit.chaos.workload.stores.client import Client
-    from straybit.chaos.workload.stores.connection import RefusedError
+    from straybit.chaos.workload.connections.broker_client import BrokerClient
+    from straybit.chaos.workload.connections.client import Client
+    from straybit.chaos.workload.connections.connection import RefusedError
     from straybit.outcome import DANGEROUS, Outcome
     from straybit.search.campaign.reference.player import stepped
     from straybit.search.scenarios.run import Run

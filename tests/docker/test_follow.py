@@ -15,7 +15,7 @@ from run_files import text_in
 from straybit.apps.follow.hops import HopVerdict
 from straybit.apps.follow.options import FollowOptions
 from straybit.apps.follow.subjects import open_tracer
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 
@@ -137,7 +137,9 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
     for name, value in application("plain").items():
         monkeypatch.setenv(name, value)
     monkeypatch.chdir(APPLICATION)
-    options = FollowOptions(test=ORDER, hints=Hints(state={"queue": "redis-cli get invoice"}))
+    options = FollowOptions(
+        test=ORDER, description=Description(state={"queue": "redis-cli get invoice"})
+    )
     with open_tracer(options, print, control=True) as tracer:
         found = tracer.follow("19.99")
     assert {hop.verdict for hop in found} == {HopVerdict.HARMLESS}

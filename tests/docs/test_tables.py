@@ -11,7 +11,7 @@ from pages import PAGES, ROOT, links
 from straybit.apps.disrupt.faults import CallFault
 from straybit.apps.disrupt.results import OrderVerdict
 from straybit.outcome import Outcome
-from straybit.targets.compose.scaffold import templates
+from straybit.targets.compose.drafting import templates
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.whole import Whole
 from straybit_faults.wires.registry import GROUP

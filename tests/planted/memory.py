@@ -4,10 +4,10 @@ import math
 from contextlib import contextmanager
 
 from straybit.chaos.cluster import with_workload
+from straybit.chaos.workload.connections.client import ClientConnection, kinds_of
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.survey import Survey
-from straybit.chaos.workload.stores.client import ClientConnection, kinds_of
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.store import Store
 
 NODES = ("gossip-1", "gossip-2", "gossip-3")
 IDS = {Kind.ADD, Kind.SCAN}

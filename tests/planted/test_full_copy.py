@@ -7,11 +7,11 @@ from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.file import append_histories, read_histories
 from straybit.chaos.history.full_copy import LoggedLine
-from straybit.chaos.workload.stores.connection import Kind, LeaderQuery, RefusedError
-from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection
-from straybit.chaos.workload.stores.load import Load
-from straybit.chaos.workload.stores.replication import EndlessLogError, ReplicationLog
-from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.connections.connection import Kind, LeaderQuery, RefusedError
+from straybit.chaos.workload.connections.keys import BatchReader, KeyConnection
+from straybit.chaos.workload.connections.load import Load
+from straybit.chaos.workload.connections.replication import EndlessLogError, ReplicationLog
+from straybit.chaos.workload.connections.store import Store
 
 from .memory import IDS, NODES, with_stores
 

@@ -8,9 +8,14 @@ import pytest
 from straybit import Kill, Storm, TrialFailed
 from straybit.chaos.errors import LateHarmError
 from straybit.chaos.trial.late_harm import LateHarmWatch
-from straybit.chaos.workload.stores.connection import Kind, RefusedError, UnmetError
-from straybit.chaos.workload.stores.keys import ConditionalWriter, Deleter, KeyConnection, Lister
-from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.connections.connection import Kind, RefusedError, UnmetError
+from straybit.chaos.workload.connections.keys import (
+    ConditionalWriter,
+    Deleter,
+    KeyConnection,
+    Lister,
+)
+from straybit.chaos.workload.connections.store import Store
 
 from .memory import NODES, with_stores
 

@@ -7,9 +7,9 @@ from contextlib import nullcontext
 import pytest
 
 from straybit import Kill, TrialFailed
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.keys import Deleter, KeyConnection, Lister
-from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.keys import Deleter, KeyConnection, Lister
+from straybit.chaos.workload.connections.store import Store
 
 from .memory import NODES, with_stores
 

@@ -8,7 +8,7 @@ from straybit import Kill, Step, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.history.operations import Origin, Put
-from straybit.chaos.workload.stores.load import Load
+from straybit.chaos.workload.connections.load import Load
 from straybit.chaos.workload.values import VALUE_LENGTH
 
 from .memory import NODES, as_workload, replicas

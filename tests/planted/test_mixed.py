@@ -14,7 +14,7 @@ from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.operations import Origin
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.workload.stores.connection import Connection
+from straybit.chaos.workload.connections.connection import Connection
 
 from .memory import IDS, NODES, as_workload, replicas, store_of, with_stores
 

@@ -11,9 +11,9 @@ from straybit.chaos.checkers.ledger import store_logs
 from straybit.chaos.history.operations import Put, TrialStage
 from straybit.chaos.storm.coverage import describe_storm
 from straybit.chaos.workload import archive
-from straybit.chaos.workload.stores.client import ClientConnection
-from straybit.chaos.workload.stores.connection import Kind, LeaderQuery
-from straybit.chaos.workload.stores.load import Load
+from straybit.chaos.workload.connections.client import ClientConnection
+from straybit.chaos.workload.connections.connection import Kind, LeaderQuery
+from straybit.chaos.workload.connections.load import Load
 
 from .memory import IDS, NODES, as_workload, replicas
 from .test_mixed import Replica

@@ -6,9 +6,9 @@ import math
 import pytest
 
 from straybit import InvalidTrial, Join, Kill, RollingRestart, Step, Storm, TrialFailed
-from straybit.chaos.workload.stores.connection import Kind, LeaderQuery, RefusedError
-from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection
-from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.connections.connection import Kind, LeaderQuery, RefusedError
+from straybit.chaos.workload.connections.keys import BatchReader, KeyConnection
+from straybit.chaos.workload.connections.store import Store
 from straybit_faults.flip import FlipIdError
 
 from .memory import IDS, NODES, with_stores

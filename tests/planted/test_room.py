@@ -6,9 +6,9 @@ import pytest
 
 from straybit import InvalidTrial, Kill, Storm, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
-from straybit.chaos.workload.stores.limits import Limit
-from straybit.chaos.workload.stores.load import Load
-from straybit.chaos.workload.stores.room import Inspection, Room
+from straybit.chaos.workload.connections.limits import Limit
+from straybit.chaos.workload.connections.load import Load
+from straybit.chaos.workload.connections.room import Inspection, Room
 
 from .broker import Broker, Log
 from .memory import as_workload, replicas

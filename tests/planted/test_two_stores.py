@@ -6,10 +6,10 @@ from straybit import Kill, Storm, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.workload.connections.client import ClientConnection
+from straybit.chaos.workload.connections.connection import Kind, LeaderQuery
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.discovery import find_stores
-from straybit.chaos.workload.stores.client import ClientConnection
-from straybit.chaos.workload.stores.connection import Kind, LeaderQuery
-from straybit.chaos.workload.stores.store import Store
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_nodes.topology import Topology
 

@@ -4,7 +4,7 @@ import pytest
 
 from straybit.backends import BackendError
 from straybit.inputs.advice import MAKE_VARIABLE, for_pytest
-from straybit.targets.compose.description.hints import refuse_hosts
+from straybit.targets.compose.description.description import refuse_hosts
 from straybit.targets.reference.on_containers import DockerBackend
 from straybit_nodes.topology import Topology
 

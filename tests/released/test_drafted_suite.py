@@ -18,8 +18,8 @@ from user_project import Project
 
 from straybit.chaos.history.file import read_histories
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.session import read_hints
+from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.session import read_description
 
 TEST_COUNTS = {
     "0.7/redis": 7,
@@ -94,55 +94,55 @@ def test_the_suite_is_collected(draft, project, warm_pytest):
 
 
 @pytest.fixture(params=COMPOSES)
-def hints(project, request):
+def description(project, request):
     """The project's description, which leads to its compose file without a warning."""
     request.getfixturevalue(request.param)
     idle_engine = Mock(**{"containers.return_value": []})
     application = Application(idle_engine, ["chaos-tests/straybit.yaml"])
     assert application.files == list(project.resolve().glob("*compose.y*ml"))
-    return read_hints(application, Hints(), pytest.fail)
+    return read_description(application, Description(), pytest.fail)
 
 
 @pytest.mark.parametrize("draft", ["0.7/redis"])
-def test_a_description_with_commands_is_read(hints):
+def test_a_description_with_commands_is_read(description):
     """Each node gets each command."""
-    assert hints.groups == {"redis": ("primary", "replica")}
-    assert hints.checks == {"rdb-crc": "Wrong RDB checksum"}
+    assert description.groups == {"redis": ("primary", "replica")}
+    assert description.checks == {"rdb-crc": "Wrong RDB checksum"}
     for key, command in COMMANDS.items():
-        assert getattr(hints, key) == {"primary": command, "replica": command}
+        assert getattr(description, key) == {"primary": command, "replica": command}
 
 
 @pytest.mark.parametrize("draft", ["0.8/redis"])
-def test_a_description_with_a_store_is_read(hints):
+def test_a_description_with_a_store_is_read(description):
     """Its password still refers to the container."""
-    store = hints.stores["redis"]
+    store = description.stores["redis"]
     assert (store.kind, store.nodes) == ("redis", ("primary", "replica"))
     assert (store.password, store.wait_for_replicas) == ("${argument:--requirepass}", 0)
 
 
 @pytest.mark.parametrize("draft", ["0.8/nats"])
-def test_a_description_with_a_broker_is_read(hints):
+def test_a_description_with_a_broker_is_read(description):
     """It keeps the settings of its stream."""
-    broker = hints.stores["nats"]
+    broker = description.stores["nats"]
     assert (broker.kind, broker.nodes) == ("nats", ("nats-1", "nats-2", "nats-3"))
-    assert (broker.storage, broker.replicas, hints.only_checks) == ("file", 3, True)
+    assert (broker.storage, broker.replicas, description.only_checks) == ("file", 3, True)
 
 
 @pytest.mark.parametrize("draft", ["0.9/redis-caller"])
-def test_a_description_with_a_caller_is_read(hints):
+def test_a_description_with_a_caller_is_read(description):
     """It keeps its requests and its page."""
-    caller = hints.callers["web"]
+    caller = description.callers["web"]
     assert (caller.requests, caller.target) == ({"db": ("read",)}, (8000, "/health"))
-    assert hints.stores["db"].check_own_data
+    assert description.stores["db"].check_own_data
 
 
 @pytest.mark.parametrize("draft", ["0.9/shop"])
-def test_a_backup_in_the_compose_file_is_read(hints):
+def test_a_backup_in_the_compose_file_is_read(description):
     """It is merged with the description, and its commands still belong to the job."""
-    backup = hints.backups["db"]
+    backup = description.backups["db"]
     assert backup.folders == ["/backups"]
     assert backup.restore == {"job": "psql -v ON_ERROR_STOP=1 -f /backups/shop.sql"}
-    assert hints.callers["worker"].requests == {"db": ("read", "write")}
+    assert description.callers["worker"].requests == {"db": ("read", "write")}
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import pytest
 from programs import STORED
 
 from straybit.backends.containers.engine import Engine
-from straybit.search.protection.gate import read_baseline
+from straybit.search.checksum_map.gate import read_baseline
 from straybit.targets.compose.disks.snapshot import VolumeSnapshot
 from straybit_faults.disk.snapshot import FolderSnapshot
 

@@ -26,7 +26,7 @@ from straybit.stores.driver import FollowerError
 from straybit.stores.node import StoreNode
 from straybit.stores.survey import survey_store
 from straybit.targets.compose.description.stores import parse_store
-from straybit.targets.compose.evidence.driven_survey import with_files
+from straybit.targets.compose.store_drivers.driven_survey import with_files
 
 from ._live.containers import Container, NoAnswer
 

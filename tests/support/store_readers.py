@@ -2,7 +2,7 @@
 
 from contextlib import closing, nullcontext
 
-from straybit.engine.state.stores.access import StoreAccess
+from straybit.engine.state.readers.access import StoreAccess
 from straybit.stores.references import LoginSource
 
 

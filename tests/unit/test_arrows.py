@@ -64,7 +64,7 @@ def test_every_module_keeps_to_the_arrows():
 
 
 FRONT_DOORS = (
-    *("search.campaign", "search.protection", "search.scenarios", "search.systems"),
+    *("search.campaign", "search.checksum_map", "search.scenarios", "search.systems"),
     *("apps.disrupt", "apps.follow", "apps.scan"),
 )
 """The features behind the commands. Only the command line and the plugin import them."""
@@ -211,8 +211,8 @@ def test_a_front_door_that_imports_another_is_found():
         ("chaos.faults.partition", "chaos.cluster"),
         ("chaos.workload.recorder", "chaos.checkers.ledger"),
         ("chaos.cluster", "engine.capture.messages"),
-        ("search.protection.report", "apps.application.folder"),
-        ("targets.compose.description.hints", "targets.compose.containers.services"),
+        ("search.checksum_map.report", "apps.application.folder"),
+        ("targets.compose.description.description", "targets.compose.containers.services"),
     ],
 )
 def test_the_rules_hold_inside_the_folders(module, imported):
@@ -228,12 +228,13 @@ COMPOSE_STACK = (
     ("network",),
     ("attach", "fallback"),
     ("disks",),
+    ("store_drivers",),
     ("evidence", "callers"),
     ("system",),
     ("copying",),
     ("launch",),
     ("session",),
-    ("maintenance", "scaffold"),
+    ("maintenance", "drafting"),
     ("backups",),
     ("target", "cluster"),
 )
@@ -365,7 +366,7 @@ def test_stores_know_nothing_of_containers():
         "import docker",
         "from docker.errors import APIError",
         "from straybit.backends import containers",
-        "from straybit.targets.compose.description.hints import Hints",
+        "from straybit.targets.compose.description.description import Description",
     ],
 )
 def test_a_store_that_imports_containers_is_found(source):

@@ -213,6 +213,6 @@ WIRE = Framed(
         operation=_operation,
         part=_part,
         has_tables=True,
-        row_reader="straybit.engine.state.stores.mongodb:MongodbReader",
+        row_reader="straybit.engine.state.readers.mongodb:MongodbReader",
     ),
 )

@@ -172,6 +172,6 @@ WIRE = Framed(
         transaction=_transaction,
         has_tables=True,
         reset_command="mysql -e 'delete from {}'",
-        row_reader="straybit.engine.state.stores.mysql:MysqlReader",
+        row_reader="straybit.engine.state.readers.mysql:MysqlReader",
     ),
 )

@@ -303,6 +303,6 @@ WIRE = PostgresWire(
         transaction=_transaction,
         has_tables=True,
         reset_command="psql -U postgres -c 'delete from {}'",
-        row_reader="straybit.engine.state.stores.postgres:PostgresReader",
+        row_reader="straybit.engine.state.readers.postgres:PostgresReader",
     ),
 )

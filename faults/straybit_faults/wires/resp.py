@@ -471,7 +471,7 @@ _ABOUT = ProtocolInfo(
     transaction=resp_transaction,
     member_names=frozenset({"name"}),
     reset_command="redis-cli flushdb",
-    row_reader="straybit.engine.state.stores.redis:RedisReader",
+    row_reader="straybit.engine.state.readers.redis:RedisReader",
 )
 
 

@@ -28,6 +28,7 @@ from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
 from straybit.chaos.users_clients import UsersStores
+from straybit.chaos.workload.connections.client import Client
 from straybit.chaos.workload.protocol import MAX_WRITES
 from straybit.chaos.workload.s3_clients import (
     CHECKSUMS,
@@ -38,7 +39,6 @@ from straybit.chaos.workload.s3_clients import (
     S3Request,
     checksum_name,
 )
-from straybit.chaos.workload.stores.client import Client
 from straybit.chaos.workload.tap import ClientTap
 from straybit.environment import seed_of
 from straybit.waiting import waiting_for

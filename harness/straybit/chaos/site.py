@@ -15,12 +15,12 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.maintenance import Maintenance
 from straybit.chaos.network import ClusterNetwork
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.leader import find_follower, find_leader
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.s3_clients import Mode, S3Route
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.leader import find_follower, find_leader
-from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives

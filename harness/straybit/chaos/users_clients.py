@@ -10,13 +10,13 @@ from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.site import Site
 from straybit.chaos.workload.catalog import rehearsal_for
+from straybit.chaos.workload.connections.broker_client import UsersBroker, handles_messages
+from straybit.chaos.workload.connections.client import Client, ClientConnection, kinds_of, load_of
+from straybit.chaos.workload.connections.connection import Connection, Kind
+from straybit.chaos.workload.connections.keys import KEY_KINDS
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.discovery import find_stores
 from straybit.chaos.workload.once.survey import Survey
-from straybit.chaos.workload.stores.broker_client import UsersBroker, handles_messages
-from straybit.chaos.workload.stores.client import Client, ClientConnection, kinds_of, load_of
-from straybit.chaos.workload.stores.connection import Connection, Kind
-from straybit.chaos.workload.stores.keys import KEY_KINDS
-from straybit.chaos.workload.stores.store import Store
 
 FIXTURE = "straybit_clients"
 

@@ -11,7 +11,7 @@ from straybit.cli._applications import application_options, may_restart_option
 from straybit.cli._options import F, convert, together
 from straybit.quoting import gate
 from straybit.targets.compose.containers.choice import ApplicationChoice
-from straybit.targets.compose.description.hints import Hints, TlsHint
+from straybit.targets.compose.description.description import Description, TlsSettings
 
 
 def _parse_pair(text: str) -> tuple[str, str]:
@@ -85,19 +85,19 @@ def subject_fields(subject: Mapping[str, Any]) -> dict[str, Any]:
     for service, table in subject.get("exclude", ()):
         exclude[service] = (*exclude.get(service, ()), table)
 
-    hints = Hints(
+    description = Description(
         reset=dict(subject["reset"]),
         state=dict(subject["state"]),
         notices=dict(subject.get("notices", ())),
         sqlite=dict(subject.get("sqlite", ())),
         exclude=exclude,
-        tls={service: TlsHint(*paths.split(",", 1)) for service, paths in subject["tls"]},
+        tls={service: TlsSettings(*paths.split(",", 1)) for service, paths in subject["tls"]},
         may_damage=subject["may_damage"],
         may_restart=subject["may_restart"],
     )
     return {
         "application": application,
         "through": subject["through"],
-        "hints": hints,
+        "description": description,
         "keep_tls": subject["keep_tls"],
     }

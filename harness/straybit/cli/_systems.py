@@ -60,7 +60,7 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
     def call(**given: Any) -> None:  # noqa: ANN401 - click's options
         name, *rest = given["words"]
         if name.endswith((".yaml", ".yml")) and not rest:
-            from straybit.cli._protection import check_compose_file  # noqa: PLC0415 - see below
+            from straybit.cli._checksum_map import check_compose_file  # noqa: PLC0415 - see below
 
             sys.exit(check_compose_file(given))
         refuse_options(["is_control"], "is for a compose file")

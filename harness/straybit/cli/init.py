@@ -17,13 +17,13 @@ from straybit.cli._errors import one_line
 from straybit.disk import replace_files
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import FOR_KEY, KEY, Hints
+from straybit.targets.compose.description.description import FOR_KEY, KEY, Description
 from straybit.targets.compose.description.own_file import split_files
 from straybit.targets.compose.description.unusable import why_empty, why_unreadable
-from straybit.targets.compose.scaffold.description import DescriptionDraft
-from straybit.targets.compose.scaffold.draft import SuiteDraft
-from straybit.targets.compose.scaffold.risks import list_risks
-from straybit.targets.compose.scaffold.watch import watch_application
+from straybit.targets.compose.drafting.description import DescriptionDraft
+from straybit.targets.compose.drafting.draft import SuiteDraft
+from straybit.targets.compose.drafting.risks import list_risks
+from straybit.targets.compose.drafting.watch import watch_application
 from straybit_faults.client import ProxyError
 
 SUITE = "examples/chaos"
@@ -112,7 +112,7 @@ def _draft_suite(folder: Path, file: Path, *, in_place: bool, may_pause: bool) -
             _require_description(description_file, compose_file)
         application = Application(engine, [str(description_file if is_described else compose_file)])
         seen = watch_application(application, say, in_place=in_place, may_pause=may_pause)
-        taken = Hints.__struct_fields__ if is_described else application.model.get(KEY) or ()
+        taken = Description.__struct_fields__ if is_described else application.model.get(KEY) or ()
         description = DescriptionDraft(seen, taken)
         draft = SuiteDraft(seen, description)
         for sentence in draft.omissions:

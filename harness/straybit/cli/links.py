@@ -20,7 +20,7 @@ from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.choice import ApplicationChoice
 from straybit.targets.compose.containers.group import ContainerGroup
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import ComposeLink
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.network.traffic import ComposeTraffic, link_ends
@@ -34,7 +34,7 @@ from straybit.targets.compose.session import (
     Say,
     behind_proxies,
     command_as_test,
-    read_hints,
+    read_description,
 )
 from straybit_faults.client import ProxyError
 
@@ -66,7 +66,7 @@ def command(
         with closing(find_engine()) as engine:
             application = choice.find(engine)
             if test:
-                _print_used(application, test, Hints(may_restart=may_restart))
+                _print_used(application, test, Description(may_restart=may_restart))
             elif not isinstance(application, Application):
                 raise ValueError("--container and --label need a command: add -- COMMAND.")
             elif watch:
@@ -92,15 +92,15 @@ def _print_open(application: Application) -> None:
         )
 
 
-def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hints) -> None:
-    hints = read_hints(application, overrides, say)
+def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Description) -> None:
+    description = read_description(application, overrides, say)
     run_test = command_as_test(test)
     progress = RunProgress()
     progress.show("Running the command")
     with (
         progress.shown(),
         behind_proxies(
-            application, hints, run_test, say=progress.say, show_progress=progress.say
+            application, description, run_test, say=progress.say, show_progress=progress.say
         ) as session,
     ):
         proxies = session.proxies

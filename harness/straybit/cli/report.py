@@ -13,9 +13,9 @@ from straybit.apps.disrupt.shards import JOINED_FOLDER, is_shard, join_shards
 from straybit.apps.follow.files import rewrite as rewrite_follow
 from straybit.apps.scan.report.files import rewrite as rewrite_check
 from straybit.cli._applications import say
+from straybit.cli._checksum_map import print_map
 from straybit.cli._errors import one_line
 from straybit.cli._findings import describe_missing_journal
-from straybit.cli._protection import print_map
 from straybit.cli._screen import Screen, busy
 from straybit.cli._suites import print_suite
 from straybit.cli.disrupt import print_report
@@ -29,7 +29,7 @@ from straybit.report.write import write_reports
 from straybit.search.campaign.files import is_campaign
 from straybit.search.campaign.files import rewrite as rewrite_campaign
 from straybit.search.campaign.store import StoreError
-from straybit.search.protection.report import rewrite as rewrite_protection
+from straybit.search.checksum_map.report import rewrite as rewrite_checksum_map
 
 
 @click.command("report")
@@ -130,5 +130,5 @@ def _regenerate_reports(folder: Path, kind: str) -> RunResult:
     if kind == "disrupt":
         return rewrite_disrupt(folder)
     if kind == "protection":
-        return rewrite_protection(folder)
+        return rewrite_checksum_map(folder)
     return write_reports(folder)

@@ -52,9 +52,11 @@ MOVED = {
     "straybit.trial.record": "compat.histories chaos.checkers.record",
     "straybit.trial.checkers.findings": "compat.histories",
     "straybit.workload.operations": "old_files.store_records",
-    "straybit.workload.object_client": "chaos.workload.stores.s3_errors",
+    "straybit.workload.object_client": "chaos.workload.connections.s3_errors",
     # 0.7
-    "straybit.chaos.workload.object_client": "chaos.workload.stores.s3_errors",
+    "straybit.chaos.workload.object_client": "chaos.workload.connections.s3_errors",
+    # 0.9
+    "straybit.targets.compose.description.hints": "targets.compose.description.description",
     # Tracebacks of 0.2 to 0.6 showed this path.
     "straybit.trial.errors": "chaos.errors",
 }
@@ -67,12 +69,19 @@ MOVED_PACKAGES = {
     "straybit.check": "apps.scan",
     "straybit.disrupt": "apps.disrupt",
     "straybit.follow": "apps.follow",
+    "straybit.protection": "search.checksum_map",
     "straybit.scenarios": "search.scenarios",
     "straybit.state": "engine.state",
+    "straybit.state.stores": "engine.state.readers",
     "straybit.systems": "search.systems",
     "straybit.trial": "chaos.trial",
     "straybit.trial.checkers": "chaos.checkers",
     "straybit.workload": "chaos.workload",
+    # 0.9
+    "straybit.chaos.workload.stores": "chaos.workload.connections",
+    "straybit.engine.state.stores": "engine.state.readers",
+    "straybit.search.protection": "search.checksum_map",
+    "straybit.targets.compose.scaffold": "targets.compose.drafting",
 }
 """The current path of each package that was moved with its modules."""
 
@@ -96,6 +105,8 @@ RENAMED = {
     "straybit.oracle.Believed": "Entry",
     "straybit.restore.Stage": "StageResult",
     "straybit.runner.started": "describe_run",
+    # 0.9
+    "straybit.targets.compose.description.hints.Hints": "Description",
 }
 """The current name of each class or function that was renamed."""
 

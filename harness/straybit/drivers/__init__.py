@@ -4,7 +4,7 @@ These names are stable, with the members that the guide lists. Those that begin 
 are meant for subclasses. `straybit.drivers.contract` tests a driver against a real server.
 """
 
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import KeyDriver
 from straybit.stores.settings import StoreSettings

@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import abstractmethod
 
 from straybit.chaos.history.survey import NodeRole
-from straybit.chaos.workload.stores.broker import BrokerConnection
+from straybit.chaos.workload.connections.broker import BrokerConnection
 from straybit.stores.driver import C, Driver
 from straybit.stores.node import S
 

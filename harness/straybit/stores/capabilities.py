@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Collection
 
-from straybit.chaos.workload.stores.connection import Connection
+from straybit.chaos.workload.connections.connection import Connection
 
 
 class Flusher(Connection):

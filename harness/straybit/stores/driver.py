@@ -19,9 +19,14 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import ClassVar, Generic, Self, TypeVar
 
 from straybit.chaos.history.survey import NodeRole
-from straybit.chaos.workload.stores.connection import Kind, LeaderQuery, RefusedError, UnmetError
-from straybit.chaos.workload.stores.limits import Limit
-from straybit.chaos.workload.stores.room import Room
+from straybit.chaos.workload.connections.connection import (
+    Kind,
+    LeaderQuery,
+    RefusedError,
+    UnmetError,
+)
+from straybit.chaos.workload.connections.limits import Limit
+from straybit.chaos.workload.connections.room import Room
 from straybit.stores.listeners import Listener
 from straybit.stores.node import S, StoreNode
 from straybit.stores.settings import StoreSettings

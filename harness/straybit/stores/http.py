@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from http.client import HTTPConnection, HTTPMessage
 from typing import ClassVar, NamedTuple
 
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.driver import ServerError
 from straybit.stores.keys import KeyDriver
 from straybit.stores.node import S

@@ -5,8 +5,8 @@ from __future__ import annotations
 import itertools
 from collections.abc import Collection, Iterator
 
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.keys import (
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.keys import (
     BatchReader,
     ConditionalWriter,
     Deleter,

@@ -14,7 +14,7 @@ from functools import cached_property
 from tempfile import NamedTemporaryFile
 from typing import Generic, TypeVar
 
-from straybit.chaos.workload.stores.broker import Topics
+from straybit.chaos.workload.connections.broker import Topics
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN
 from straybit.stores.own_data.weakest import Copied, without_auto
 from straybit.stores.settings import StoreSettings

@@ -9,7 +9,7 @@ from typing import Annotated, ClassVar, Literal, NamedTuple, Self
 import msgspec
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.load import MAX_MEGABYTES
+from straybit.chaos.workload.connections.load import MAX_MEGABYTES
 
 DEFAULT = "default"
 """The value of a setting that the driver leaves to the server."""

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.stores.driver import C, before_sending
 from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.node import S

@@ -8,8 +8,8 @@ from contextlib import suppress
 from typing import Literal
 
 from straybit.chaos.history.isolation import Isolation, parse_level
-from straybit.chaos.workload.stores.connection import Kind, RefusedError
-from straybit.chaos.workload.stores.transactions import (
+from straybit.chaos.workload.connections.connection import Kind, RefusedError
+from straybit.chaos.workload.connections.transactions import (
     AbortedError,
     Committed,
     ListStep,

@@ -181,7 +181,7 @@ class ReusableSystem(Renewable):
             return True
         if system.disks.is_spent:
             return False
-        if needs_seal and system.backend.services.hints.backups:
+        if needs_seal and system.backend.services.description.backups:
             return system.is_sealed
         return not system.is_only_for_disaster
 

@@ -14,7 +14,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import find_engine
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.image import proxy_image
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.session import behind_proxies
 from straybit.targets.compose.system.host import ComposeHost
 
@@ -168,7 +168,9 @@ class Trio(App):
             engine = self.session.enter_context(closing(find_engine()))
             application = Application(engine, [str(self.file)])
             session = self.session.enter_context(
-                behind_proxies(application, Hints(), lambda _: "", say=print, show_progress=print)
+                behind_proxies(
+                    application, Description(), lambda _: "", say=print, show_progress=print
+                )
             )
             self._host = ComposeHost(session.services, session.proxies.server, 0)
             self._host.recognise()

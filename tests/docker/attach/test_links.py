@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.session import behind_proxies, command_as_test
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -19,7 +19,7 @@ LINKS = ["test -> web:8000", "web -> store:6379"]
 def attached(app, engine):
     application = Application(engine, [str(app.file)])
     run_test = command_as_test(app.order)
-    return behind_proxies(application, Hints(), run_test, say=print, show_progress=print)
+    return behind_proxies(application, Description(), run_test, say=print, show_progress=print)
 
 
 def test_every_hop_behind_nginx_and_numeric_addresses_is_found(app):

@@ -4,7 +4,7 @@ import pytest
 
 from straybit.chaos.errors import TargetError
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import Hints, hints_in
+from straybit.targets.compose.description.description import Description, description_in
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 
@@ -23,14 +23,14 @@ HEAD = "x-straybit-for: ../compose.yaml\n"
 
 @pytest.fixture
 def read(project, engine):
-    """Write a description, and return the hints of both files."""
+    """Write a description, and return what both files say."""
     project.compose_file.write_text(REDIS.format(options=""))
     project.description.parent.mkdir()
 
     def write_and_read(text, *other_files):
         project.description.write_bytes(text.encode())
         files = [*map(str, other_files), str(project.description)]
-        return hints_in(Application(engine, files).model, Hints())
+        return description_in(Application(engine, files).model, Description())
 
     return write_and_read
 
@@ -39,7 +39,7 @@ def test_both_files_are_read(project, read):
     """Variables come from the project's `.env`. The file may have been saved on Windows."""
     (project.folder / ".env").write_text("TABLE=orders\n")
     text = f"\ufeff{HEAD}x-straybit:\n  state:\n    db: show $TABLE $$HOME\n".replace("\n", "\r\n")
-    expected = Hints(healthy={"db": "true"}, state={"db": "show orders $HOME"})
+    expected = Description(healthy={"db": "true"}, state={"db": "show orders $HOME"})
     assert read(text) == expected
     assert read(text, project.compose_file) == expected
 

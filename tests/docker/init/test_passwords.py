@@ -12,8 +12,8 @@ from straybit.chaos.errors import TargetError
 from straybit.cli import cli
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.session import read_hints
+from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.session import read_description
 
 pytestmark = pytest.mark.docker
 
@@ -37,7 +37,9 @@ def _folder(docker_engine, tmp_path, monkeypatch):
 
 def read(name, text):
     Path(name).write_text(text)
-    return read_hints(Application(Mock(containers=lambda _: []), [name]), Hints(), pytest.fail)
+    return read_description(
+        Application(Mock(containers=lambda _: []), [name]), Description(), pytest.fail
+    )
 
 
 def error_of(name, text):
@@ -153,8 +155,8 @@ def test_no_output_and_no_report_has_the_password(setting, pytester):
 )
 def test_a_password_that_is_changed_gets_a_warning(spelling, received, cause, caplog):
     """straybit goes on, because the server may have been given the same spelling."""
-    hints = read("straybit.yaml", f"{HEAD}{STORE}password: {spelling}\n")
-    assert hints.stores["db"].password == received
+    description = read("straybit.yaml", f"{HEAD}{STORE}password: {spelling}\n")
+    assert description.stores["db"].password == received
     (warning,) = caplog.messages
     assert "stores.db.password in line 8 of straybit.yaml" in warning
     assert cause in warning

@@ -10,8 +10,8 @@ from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
 from straybit.cli import init
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.session import read_hints
+from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.session import read_description
 from straybit.targets.compose.target import Compose, start_compose
 from straybit.targets.start import find_target
 
@@ -32,7 +32,7 @@ def _folder(docker_engine, tmp_path, monkeypatch):
 
 
 def read(*files, say=pytest.fail):
-    return read_hints(Application(Mock(containers=lambda _: []), files), Hints(), say)
+    return read_description(Application(Mock(containers=lambda _: []), files), Description(), say)
 
 
 def write(name, content):
@@ -80,8 +80,11 @@ def test_a_variable_of_the_user_needs_a_value(files, origin, monkeypatch):
         monkeypatch.setenv("KEY", "plum")
     else:
         write(".env", "KEY=plum")
-    hints = read(*files)
-    assert (hints.write, hints.read) == ({"db": "add -a plum $ID"}, {"db": "list -a plum"})
+    description = read(*files)
+    assert (description.write, description.read) == (
+        {"db": "add -a plum $ID"},
+        {"db": "list -a plum"},
+    )
 
     monkeypatch.setenv("KEY", "")
     with pytest.raises(TargetError, match="`write` of db .* needs a value"):

@@ -42,14 +42,14 @@ def undo(docker_engine):
 def start(tmp_path, undo):
     """Starts a project in which the service `a` has stored a price, and returns its file."""
 
-    def start(*, mounts=("data:/data",), volume=None, others=None, hints=None):
+    def start(*, mounts=("data:/data",), volume=None, others=None, description=None):
         file = tmp_path / "compose.yaml"
         model = {
             "name": PROJECT,
             "services": {"a": {**SERVICE, "volumes": mounts}, **(others or {})},
             "volumes": {"data": volume or {}},
             "networks": {"default": {"internal": True}},
-            "x-straybit": hints or {"may_restore": ["a"]},
+            "x-straybit": description or {"may_restore": ["a"]},
         }
         file.write_text(json.dumps(model))
         undo("compose", f"--file={file}", "down", "--volumes", "--timeout=0")
@@ -116,20 +116,22 @@ def test_a_containers_own_layer_is_refused(start, expect_refusal):
 def test_a_peer_with_a_bind_mount_is_refused(start, expect_refusal, folder):
     """A restore would roll back only a part of the cluster."""
     peer = {**SERVICE, "volumes": [f"{folder}:/data"]}
-    hints = {"may_restore": ["a"], "groups": {"nodes": ["a", "b"]}}
-    expect_refusal(start(others={"b": peer}, hints=hints), "b may keep data in /data")
+    description = {"may_restore": ["a"], "groups": {"nodes": ["a", "b"]}}
+    expect_refusal(start(others={"b": peer}, description=description), "b may keep data in /data")
 
 
 def test_a_replica_without_a_volume_is_refused(start, expect_refusal):
     """It would keep any damage that reached it."""
-    hints = {"may_restore": ["a"], "state": {"a": "echo same", "b": "echo same"}}
-    expect_refusal(start(others={"b": SERVICE}, hints=hints), "b has no writable volume")
+    description = {"may_restore": ["a"], "state": {"a": "echo same", "b": "echo same"}}
+    expect_refusal(
+        start(others={"b": SERVICE}, description=description), "b has no writable volume"
+    )
 
 
 def test_every_restored_service_needs_may_restore(start, expect_refusal):
     """That includes a healthy node's anonymous volume, and `may_damage` does not replace it."""
-    hints = {"may_restore": ["a"], "may_damage": ["b"]}
-    file = start(others={"b": {**SERVICE, "volumes": ["/data"]}}, hints=hints)
+    description = {"may_restore": ["a"], "may_damage": ["b"]}
+    file = start(others={"b": {**SERVICE, "volumes": ["/data"]}}, description=description)
     expect_refusal(file, r"volumes of b, .* `may_restore: \[a, b\]`")
 
 

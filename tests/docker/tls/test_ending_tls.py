@@ -11,7 +11,7 @@ from straybit.chaos.errors import TargetError
 from straybit.targets.compose.attach.tls import TlsMode
 from straybit.targets.compose.attach.tls_keys import read_pem
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import Hints, TlsHint
+from straybit.targets.compose.description.description import Description, TlsSettings
 from straybit.targets.compose.network.traffic import ComposeTraffic
 from straybit.targets.compose.session import behind_proxies, command_as_test
 
@@ -26,13 +26,15 @@ def start(docker_engine):
         yield start
 
 
-def record(mode, hints=None, *, test=ORDER, also=lambda _: None):
+def record(mode, description=None, *, test=ORDER, also=lambda _: None):
     """Return what the user is told, the links inside TLS, and whether the INSERT was read."""
     said = []
     with closing(find_engine()) as engine:
         application = Application(engine, [str(FOLDER / "postgres.yaml")])
         options = {"say": said.append, "show_progress": print, "tls": mode}
-        with behind_proxies(application, hints or Hints(), command_as_test(test), **options) as app:
+        with behind_proxies(
+            application, description or Description(), command_as_test(test), **options
+        ) as app:
             traffic = ComposeTraffic(app.proxies.server)
 
             def run_once():
@@ -54,7 +56,7 @@ def test_tls_is_ended_also_if_it_first_shows_in_the_baseline(start):
 
 
 def test_trials_leave_tls_alone(start):
-    """Without the hint `tls`, the link passes unread."""
+    """Without `tls`, the link passes unread."""
     start()
     assert record(TlsMode.NAMED) == ("", set(), False)
 
@@ -76,10 +78,10 @@ def test_channel_binding_works_with_the_servers_certificate(start):
     def try_wrong_paths(services):
         for path, error in [("/none", "cannot be read"), ("/mnt", "not a PEM"), ("", "both")]:
             with pytest.raises(TargetError, match=error):
-                read_pem(services, "db", TlsHint("/tmp/data/server.crt", path))
+                read_pem(services, "db", TlsSettings("/tmp/data/server.crt", path))
 
     start(BINDING="require")
-    hints = Hints(tls={"db": TlsHint("/dev/shm/server.crt", "/tmp/data/link.key")})
-    said, links, is_read = record(TlsMode.ALL, hints, also=try_wrong_paths)
+    description = Description(tls={"db": TlsSettings("/dev/shm/server.crt", "/tmp/data/link.key")})
+    said, links, is_read = record(TlsMode.ALL, description, also=try_wrong_paths)
     assert "with its own certificate" in said
     assert (links, is_read) == ({"web:db"}, True)

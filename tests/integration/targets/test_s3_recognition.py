@@ -4,8 +4,8 @@ import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
-from straybit.targets.compose.description.hints import S3Hint
-from straybit.targets.compose.scaffold.s3_tryout import find_s3_port
+from straybit.targets.compose.description.description import S3Settings
+from straybit.targets.compose.drafting.s3_tryout import find_s3_port
 
 
 class TwoApis(BaseHTTPRequestHandler):
@@ -24,7 +24,7 @@ def test_a_server_may_speak_s3_only_to_signed_requests():
         services = SimpleNamespace(
             application=SimpleNamespace(model=model), published=lambda *_: server.server_address
         )
-        assert find_s3_port(services, "store", print) == S3Hint("KEY", "SECRET", 8080, "north")
+        assert find_s3_port(services, "store", print) == S3Settings("KEY", "SECRET", 8080, "north")
 
 
 class OtherProtocol(BaseHTTPRequestHandler):

@@ -4,12 +4,12 @@ from contextlib import ExitStack, closing, nullcontext
 
 import pytest
 
-from straybit.chaos.workload.stores.room import Room
+from straybit.chaos.workload.connections.room import Room
 from straybit.stores.catalog import driver_for
 from straybit.stores.node import StoreNode
 from straybit.stores.own_data.watch import OwnDataWatch
 from straybit.stores.survey import survey_store
-from straybit.targets.compose.evidence.driven_room import StoreInspector
+from straybit.targets.compose.store_drivers.driven_room import StoreInspector
 
 
 class Driven:

@@ -5,9 +5,9 @@ from contextlib import suppress
 
 import pytest
 
-from straybit.chaos.workload.stores.room import NoRoomError
+from straybit.chaos.workload.connections.room import NoRoomError
 from straybit.chaos.workload.values import make_key, text_of
-from straybit.targets.compose.evidence.login_errors import explain_login
+from straybit.targets.compose.store_drivers.login_errors import explain_login
 
 
 def fill(store, write, value_of=text_of):

@@ -85,7 +85,7 @@ def _context_of(item: pytest.Item) -> Context:
         verbosity=item.config.getoption("verbose"),
         trials={trial.id: _context_of_trial(trial) for trial in trials.made},
         processes=host.services.processes,
-        groups={name: list(nodes) for name, nodes in host.services.hints.groups.items()},
+        groups={name: list(nodes) for name, nodes in host.services.description.groups.items()},
     )
     return gate.mask_data(context)
 

@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from straybit import RefusedError
-from straybit.chaos.workload.stores.keys import RelayedValues
+from straybit.chaos.workload.connections.keys import RelayedValues
 from straybit.stores.driver import FollowerError, LoginError, ServerError
 from straybit.stores.elasticsearch.driver import ElasticsearchDriver
 from straybit.stores.elasticsearch.settings import ElasticsearchSettings

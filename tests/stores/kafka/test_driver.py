@@ -20,8 +20,8 @@ with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
     from kafka.protocol.producer import ProduceResponse
     from kafka.protocol.sasl import SaslAuthenticateResponse, SaslHandshakeResponse
 
-from straybit.chaos.workload.stores.broker import ChecksumError
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.broker import ChecksumError
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.driver import LoginError, UnsupportedServerError
 from straybit.stores.kafka.driver import KafkaDriver
 from straybit.stores.kafka.records import build_batch

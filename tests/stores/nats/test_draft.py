@@ -7,7 +7,7 @@ import pytest
 from drafted_suite import expect_verdicts
 from drafting import KILL, draft_suite
 
-from straybit.targets.compose.scaffold.recognition import START_TIMEOUT_S
+from straybit.targets.compose.drafting.recognition import START_TIMEOUT_S
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 

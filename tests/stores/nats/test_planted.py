@@ -2,8 +2,8 @@
 
 from contextlib import suppress
 
-from straybit.chaos.workload.stores.broker import Message
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.broker import Message
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.catalog import driver_for
 
 from .._contract.planted import Defect, PlantedDefects

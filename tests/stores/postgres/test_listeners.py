@@ -4,7 +4,7 @@ import pytest
 import servers
 
 from straybit import RefusedError
-from straybit.chaos.workload.stores.room import NoRoomError
+from straybit.chaos.workload.connections.room import NoRoomError
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import pytest
 import servers
 
 from straybit.chaos.history.survey import Dataset
-from straybit.targets.compose.evidence.driven_survey import describe_gaps
+from straybit.targets.compose.store_drivers.driven_survey import describe_gaps
 
 pytestmark = pytest.mark.fetched
 

@@ -7,8 +7,8 @@ import pytest
 from pika import frame, spec
 from pika.spec import Basic
 
-from straybit.chaos.workload.stores.broker import Message
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.broker import Message
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError
 from straybit.stores.node import StoreNode
 from straybit.stores.rabbitmq.driver import RabbitDriver, RabbitSettings

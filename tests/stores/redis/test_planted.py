@@ -2,8 +2,8 @@
 
 from contextlib import closing, suppress
 
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.chaos.workload.stores.keys import RelayedValues
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.keys import RelayedValues
 from straybit.stores.catalog import driver_for
 from straybit.stores.driver import Driver
 

@@ -4,8 +4,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from straybit.chaos.workload.stores.room import NoRoomError
-from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.connections.room import NoRoomError
+from straybit.chaos.workload.connections.store import Store
 
 from .._driven.steps import exhaust_connections, fill
 

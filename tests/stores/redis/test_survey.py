@@ -5,7 +5,7 @@ import servers
 
 from straybit.chaos.history.survey import NodeRole
 from straybit.stores.driver import FollowerError
-from straybit.targets.compose.evidence.driven_survey import describe_gaps
+from straybit.targets.compose.store_drivers.driven_survey import describe_gaps
 
 pytestmark = pytest.mark.fetched
 

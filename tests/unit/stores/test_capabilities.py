@@ -7,15 +7,15 @@ import pytest
 
 from straybit import Retire
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.workload.stores.broker import BrokerConnection, LogReader
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.keys import (
+from straybit.chaos.workload.connections.broker import BrokerConnection, LogReader
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.keys import (
     BatchReader,
     ConditionalWriter,
     Deleter,
     KeyConnection,
 )
-from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.connections.store import Store
 from straybit.stores.capabilities import CandidacyQuery, Flusher, LateSaver, LogDriver
 from straybit.stores.catalog import driver_for, known_stores
 

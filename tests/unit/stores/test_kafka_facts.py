@@ -9,7 +9,7 @@ from straybit.stores.logins import find_logins, search_configs
 from straybit.stores.references import LoginSource, resolve
 from straybit.stores.roles import store_in
 from straybit.targets.compose.description.stores import parse_store
-from straybit.targets.compose.scaffold.listeners import ports_to_try
+from straybit.targets.compose.drafting.listeners import ports_to_try
 
 KAFKA = next(store for store in known_stores() if store.kind == "kafka")
 JVM = "-Xmx1G -Dlog4j.configuration=file:/etc/kafka/log4j.properties -cp /libs/kafka.jar"

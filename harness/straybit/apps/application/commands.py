@@ -7,7 +7,7 @@ from typing import Protocol
 
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 
 COMMAND_TIMEOUT_S = 60.0
 MAX_ERROR_LENGTH = 200
@@ -16,7 +16,7 @@ MAX_ERROR_LENGTH = 200
 class Stores(Protocol):
     """The `reset` and `state` commands of an application."""
 
-    hints: Hints
+    description: Description
 
     def reset(self) -> None:
         """Run the commands that prepare a run of the test."""
@@ -28,17 +28,19 @@ class Stores(Protocol):
 class LocalStores:
     """Runs the commands on this machine, where the servers have their own addresses."""
 
-    def __init__(self, hints: Hints) -> None:
-        self.hints = hints
+    def __init__(self, description: Description) -> None:
+        self.description = description
 
     def reset(self) -> None:
         """See Stores. Raises TargetError."""
-        for name, command in self.hints.reset.items():
+        for name, command in self.description.reset.items():
             run_here(f"--reset {name}", command)
 
     def print_state(self) -> dict[str, str]:
         """See Stores. Raises TargetError."""
-        return {name: run_here(f"--state {name}", text) for name, text in self.hints.state.items()}
+        return {
+            name: run_here(f"--state {name}", text) for name, text in self.description.state.items()
+        }
 
 
 def run_here(option: str, command: str) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from straybit.engine.experiment.command import require_program
 from straybit.targets.compose.containers.choice import ApplicationChoice
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -17,7 +17,7 @@ class SubjectOptions:
     test: Sequence[str]
     application: ApplicationChoice = field(default_factory=ApplicationChoice)
     through: Sequence[str] = ()
-    hints: Hints = field(default_factory=Hints)
+    description: Description = field(default_factory=Description)
     seed: int = 0
     keep_tls: bool = False
 
@@ -26,36 +26,39 @@ class SubjectOptions:
         require_program(self.test[0])
         if not self.through:
             return
-        if self.hints.may_restart or self.application != ApplicationChoice():
+        if self.description.may_restart or self.application != ApplicationChoice():
             raise ValueError(
                 "--file, --container, --label and --may-restart need containers. "
                 "They cannot be used with --through."
             )
-        if self.hints.tls:
+        if self.description.tls:
             raise ValueError("--tls names files in containers. It cannot be used with --through.")
-        if self.hints.notices:
+        if self.description.notices:
             raise ValueError(
                 "--notices needs the logs of containers. It cannot be used with --through."
             )
 
     def subject_words(self) -> Iterator[str]:
         """Yield these options as words of a command line."""
-        exclude = self.hints.exclude
+        exclude = self.description.exclude
         excluded = [f"{service}={table}" for service in exclude for table in exclude[service]]
-        tls = {name: f"{hint.certificate},{hint.key}" for name, hint in self.hints.tls.items()}
+        tls = {
+            name: f"{settings.certificate},{settings.key}"
+            for name, settings in self.description.tls.items()
+        }
         repeatable = {
             "--file": self.application.files,
             "--container": self.application.containers,
             "--label": self.application.labels,
             "--through": self.through,
-            "--reset": _pairs(self.hints.reset),
-            "--state": _pairs(self.hints.state),
-            "--sqlite": _pairs(self.hints.sqlite),
+            "--reset": _pairs(self.description.reset),
+            "--state": _pairs(self.description.state),
+            "--sqlite": _pairs(self.description.sqlite),
             "--exclude": excluded,
-            "--notices": _pairs(self.hints.notices),
+            "--notices": _pairs(self.description.notices),
             "--tls": _pairs(tls),
-            "--may-damage": self.hints.may_damage,
-            "--may-restart": self.hints.may_restart,
+            "--may-damage": self.description.may_damage,
+            "--may-restart": self.description.may_restart,
         }
         for option, values in repeatable.items():
             for value in values:

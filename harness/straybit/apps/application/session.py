@@ -16,13 +16,13 @@ from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.engine.experiment.command import CommandRunner
 from straybit.targets.compose.attach.tls import TlsMode
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.network.traffic import ComposeTraffic
 from straybit.targets.compose.session import (
     ProxiedApplication,
     behind_proxies,
     command_as_test,
-    read_hints,
+    read_description,
 )
 
 Say = Callable[[str], None]
@@ -37,12 +37,12 @@ class ApplicationSession:
     """An application whose links pass through proxies, and the test that uses it.
 
     It has either `containers`, or `servers` and the `environment` that leads to their proxies.
-    `hints` combines the options with the compose file.
+    `description` combines the options with the compose file.
     """
 
     test: Sequence[str]
     traffic: ComposeTraffic
-    hints: Hints
+    description: Description
     stores: Stores
     containers: ProxiedApplication | None = None
     servers: Sequence[ThroughServer] = ()
@@ -114,13 +114,13 @@ def open_session(
 
 @contextmanager
 def _with_servers(options: SubjectOptions) -> Iterator[ApplicationSession]:
-    allowlist = HostAllowlist(options.hints.may_damage)
+    allowlist = HostAllowlist(options.description.may_damage)
     with servers_behind_proxy(options.through, allowlist) as proxied:
         yield ApplicationSession(
             test=options.test,
             traffic=proxied.traffic,
-            hints=options.hints,
-            stores=LocalStores(options.hints),
+            description=options.description,
+            stores=LocalStores(options.description),
             servers=proxied.servers,
             environment=proxied.environment,
         )
@@ -132,16 +132,16 @@ def _with_containers(
 ) -> Iterator[ApplicationSession]:
     with closing(find_engine()) as engine:
         application = options.application.find(engine)
-        hints = read_hints(application, options.hints, say)
+        description = read_description(application, options.description, say)
         run_test = command_as_test(options.test, test_environment)
         tls = TlsMode.NONE if options.keep_tls else TlsMode.ALL
         with behind_proxies(
-            application, hints, run_test, say=say, show_progress=say, tls=tls
+            application, description, run_test, say=say, show_progress=say, tls=tls
         ) as proxied:
             yield ApplicationSession(
                 test=options.test,
                 traffic=ComposeTraffic(proxied.proxies.server),
-                hints=hints,
+                description=description,
                 stores=proxied.services,
                 containers=proxied,
             )

@@ -17,17 +17,17 @@ from straybit.apps.application.session import ApplicationSession
 from straybit.apps.application.store_places import ContainerPlaces, LocalPlaces, StorePlaces
 from straybit.backends import clean_up_on_error
 from straybit.engine.capture.messages import CapturedMessage
+from straybit.engine.state.readers.command import CommandReader
+from straybit.engine.state.readers.sqlite import SqliteReader
 from straybit.engine.state.rows import RowChange, RowReader, StoreError
-from straybit.engine.state.stores.command import CommandReader
-from straybit.engine.state.stores.sqlite import SqliteReader
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.operation import ServerRole
 from straybit_faults.server_errors.s3 import is_s3_request
 from straybit_faults.wire import Direction
 
-_S3_READER = "straybit.engine.state.stores.s3:S3Reader"
+_S3_READER = "straybit.engine.state.readers.s3:S3Reader"
 """S3 has no wire of its own that could name it."""
 
 
@@ -45,11 +45,11 @@ class ApplicationState:
     `unread` has, for each other store, a sentence with the setting that helps.
     """
 
-    def __init__(self, hints: Hints, places: StorePlaces) -> None:
+    def __init__(self, description: Description, places: StorePlaces) -> None:
         self.stores: set[str] = set()
-        self.commands = set(hints.state)
+        self.commands = set(description.state)
         self.unread: dict[str, str] = {}
-        self._excluded = hints.exclude
+        self._excluded = description.exclude
         self._readers: list[RowReader] = []
         self._pending: list[RowChange] = []
         self._resources = ExitStack()
@@ -88,23 +88,25 @@ def open_state(
 
     Raises StoreError if a `state` command or an SQLite file fails, since the user has named it.
     """
-    hints = session.hints
+    description = session.description
     services = session.services
     places = LocalPlaces(session.servers) if services is None else ContainerPlaces(services)
     servers = _find_servers(session, messages)
-    files = {name: path for name, path in hints.sqlite.items() if name not in hints.state}
+    files = {
+        name: path for name, path in description.sqlite.items() if name not in description.state
+    }
     if services is None:
-        _check_exclusions(hints, [server.name for server in session.servers])
+        _check_exclusions(description, [server.name for server in session.servers])
 
     sources = [f"{server.name} ({server.kind})" for server in servers if server.reader]
     sources += [f"{name} ({path})" for name, path in files.items()]
-    sources += [f"{name} (its `state` command)" for name in hints.state]
+    sources += [f"{name} (its `state` command)" for name in description.state]
     if sources:
         say(f"Reading the data of {', '.join(sources)}. Only changes are saved, secrets masked.")
 
-    state = ApplicationState(hints, places)
+    state = ApplicationState(description, places)
     with clean_up_on_error(state.close):
-        for name, command in hints.state.items():
+        for name, command in description.state.items():
             state.add(name, CommandReader(name, partial(places.run, name, command)))
         for name, path in files.items():
             state.add(name, _open_file(name, path, places, state))
@@ -126,7 +128,7 @@ def _find_servers(
     servers: dict[_Server, list[CapturedMessage]] = defaultdict(list)
     for message in messages:
         _, name = link_ends(message.link)
-        if name in session.hints.state:
+        if name in session.description.state:
             continue
         if message.protocol.role is ServerRole.STORE:
             kind, reader = message.wire, message.protocol.row_reader
@@ -141,9 +143,9 @@ def _find_servers(
     return dict(sorted(servers.items()))
 
 
-def _check_exclusions(hints: Hints, servers: Sequence[str]) -> None:
-    known = [*servers, *hints.state, *hints.sqlite]
-    for name in hints.exclude:
+def _check_exclusions(description: Description, servers: Sequence[str]) -> None:
+    known = [*servers, *description.state, *description.sqlite]
+    for name in description.exclude:
         if name not in known:
             suggestion = suggest_alternatives(name, known, "there are")
             raise StoreError(f"--exclude: there is no store {name!r}; {suggestion}")

@@ -17,10 +17,10 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.files import MAX_FILE_BYTES, TOO_LARGE, CopyError, read_file
 from straybit.backends.containers.route import HOST
 from straybit.chaos.errors import TargetError
+from straybit.engine.state.readers.access import StoreAccess
+from straybit.engine.state.readers.logins import StoreLogin, login_in, logins_for
+from straybit.engine.state.readers.sqlite_image import UnsettledError
 from straybit.engine.state.rows import StoreError
-from straybit.engine.state.stores.access import StoreAccess
-from straybit.engine.state.stores.logins import StoreLogin, login_in, logins_for
-from straybit.engine.state.stores.sqlite_image import UnsettledError
 from straybit.stores.references import LoginSource
 from straybit.target import Address
 from straybit.targets.compose.containers.services import ComposeServices
@@ -115,7 +115,7 @@ class ContainerPlaces:
             hosts.update(filter(None, [network.ipv4_address, *network.aliases]))
         clients = [self._settings(other) for other in self._services.names if other != name]
         logins = [login for client in clients for login in logins_for(hosts, client)]
-        if keys := self._services.hints.s3.get(name):
+        if keys := self._services.description.s3.get(name):
             logins.append(StoreLogin(keys.access_key, keys.secret_key))
         return StoreAccess(
             name=name,

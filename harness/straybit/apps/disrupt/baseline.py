@@ -127,7 +127,7 @@ class BaselineRuns:
         history.stores = frozenset(state.stores | {store for store, _ in _tables_in(first)})
         history.has_workers = has_workers(calls[-1], history.baseline[-1])
         history.unread = unread_services(calls[-1], state, history)
-        history.unprinted = unprinted_tables(calls[-1], session.hints.state)
+        history.unprinted = unprinted_tables(calls[-1], session.description.state)
         history.claimers = frozenset(claim.key.caller for claim in find_claims(calls[-1]))
         for of_run, record in zip(calls, history.baseline, strict=True):
             changes = (change for reading in record.readings for change in reading.changes)
@@ -190,7 +190,7 @@ class BaselineRuns:
         A server with one thread waits for the held request, and cannot print its data meanwhile.
         """
         runs = self._runs
-        if runs.session.hints.state:
+        if runs.session.description.state:
             look = runs.look(pauses=False)
             runs.hold_limit_s = MIN_HOLD_LIMIT_S + READ_SLOWDOWN * (time.monotonic() - look.at)
         run = self._settled_run(resets=True)
@@ -205,7 +205,7 @@ class BaselineRuns:
         """Return the remaining runs, and whether they work without a reset."""
         second = self._settled_run(resets=False)
         is_alike = not second.failure and _added_to(second) >= _added_to(first)
-        accumulates = is_alike or not self._runs.session.hints.reset
+        accumulates = is_alike or not self._runs.session.description.reset
         runs = [_passing(second)] if accumulates else []
         while len(runs) < BASELINE_RUNS - 1:
             runs.append(_passing(self._settled_run(resets=not accumulates)))

@@ -62,7 +62,7 @@ class DisruptDriver:
                 return self._resend()
             case Move.LOOK:
                 self._look(pauses=True)
-            case Move.RESET if self._runs.session.hints.reset:
+            case Move.RESET if self._runs.session.description.reset:
                 self._look(pauses=False)
                 self._runs.reset()
             case Move.RESTART_CALLER | Move.RESTART_ALL as move:

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator
 from straybit.apps.disrupt.history import DisruptHistory
 from straybit.apps.disrupt.results import DisruptReport
 from straybit.engine.state.effects import Column
-from straybit.engine.state.stores.command import changes_in_output
+from straybit.engine.state.readers.command import changes_in_output
 
 # Version 0.4 stored what it left out only as sentences, with an example of each kind of line.
 _NOT_COMPARED = "Not compared, because "

@@ -41,13 +41,15 @@ def refused_kills(
 def memory_keepers(services: ComposeServices, history: DisruptHistory) -> set[str]:
     """Return the services that may keep data in memory, as mocks and mail catchers do."""
     tokens = history.baseline[-1].tokens
-    printed = {name for name in services.hints.state if not _prints_files(services, name, tokens)}
-    return (printed | history.unread.keys()) - set(services.hints.may_restart)
+    printed = {
+        name for name in services.description.state if not _prints_files(services, name, tokens)
+    }
+    return (printed | history.unread.keys()) - set(services.description.may_restart)
 
 
 def _prints_files(services: ComposeServices, name: str, tokens: Collection[str]) -> bool:
     """Return whether the `state` of a service names a file or folder that has the test's data."""
-    paths = shlex.join(_PATH.findall(services.hints.state[name]))
+    paths = shlex.join(_PATH.findall(services.description.state[name]))
     if not paths or not tokens:
         return False
     patterns = " ".join(f"-e {token}" for token in tokens)  # only letters and digits

@@ -17,7 +17,7 @@ from straybit.apps.disrupt.network import ArmedFault, DisruptNetwork
 from straybit.apps.disrupt.resend import resend
 from straybit.engine.capture.messages import Capture, CapturedMessage
 from straybit.engine.experiment.rerun import RerunDriver
-from straybit.engine.state.stores.accepted import AcceptedEffects
+from straybit.engine.state.readers.accepted import AcceptedEffects
 from straybit.quoting import gate
 from straybit.targets.compose.network.traffic import TEST
 from straybit_faults.identity import matches
@@ -69,7 +69,7 @@ class ApplicationRuns:
 
     def reset(self) -> None:
         """Run the user's `reset`, and forget what it has changed."""
-        if self.session.hints.reset:
+        if self.session.description.reset:
             self.session.reset()
             self._observe(self.network.exchange())
 

@@ -24,7 +24,7 @@ from straybit.engine.capture.message_names import general_name
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.engine.capture.replies import error_in, refusal_in
 from straybit.engine.state.effects import TOKEN, without_tokens
-from straybit.engine.state.stores.cells import cells_of
+from straybit.engine.state.readers.cells import cells_of
 from straybit.targets.compose.network.traffic import TEST
 from straybit_faults.operation import OperationKind, ServerRole
 

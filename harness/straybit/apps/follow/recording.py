@@ -76,7 +76,7 @@ def record_baseline(
     return Baseline(
         observations=tuple(observations),
         idle=idle,
-        is_reset=driver.stores is not None and bool(driver.stores.hints.reset),
+        is_reset=driver.stores is not None and bool(driver.stores.description.reset),
         hosts_application=services is None,
         state_delay_s=driver.rerun.linger_s,
         unread=tuple(sorted(unread)),

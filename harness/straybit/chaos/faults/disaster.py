@@ -14,10 +14,10 @@ from straybit.chaos.faults.backup_run import BackupRun, Interruption
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.site import Site
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.once.backups import BackupFollower
 from straybit.chaos.workload.recorder import next_event
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.store import DataWatch
 from straybit.chaos.workload.values import digits_of
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.waiting import waiting_for

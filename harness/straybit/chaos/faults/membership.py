@@ -16,9 +16,9 @@ from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.maintenance import MemberChange
 from straybit.chaos.site import Site
 from straybit.chaos.workload.catalog import usual_workloads
+from straybit.chaos.workload.connections import members
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.members import MemberFollower, Newcomer
-from straybit.chaos.workload.stores import members
-from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 

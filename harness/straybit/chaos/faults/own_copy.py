@@ -14,8 +14,8 @@ from collections.abc import Collection
 from enum import Enum, auto
 
 from straybit.chaos.maintenance import Arrival
+from straybit.chaos.workload.connections.keys import BatchReader
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.stores.keys import BatchReader
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, key_of
 
 MIN_CUT_S = 3.0

@@ -10,8 +10,8 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.host_faults import CleanStop, Restart
 from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.site import Site
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.leader import ask_for_leaders
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.leader import ask_for_leaders
 from straybit_faults.flip import FlipIdError
 
 

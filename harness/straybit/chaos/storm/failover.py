@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.leader import ask_for_leaders
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.leader import ask_for_leaders
-from straybit.chaos.workload.stores.store import Store
 
 
 class Failover:

@@ -10,8 +10,8 @@ from straybit.chaos.checkers.own_data import MIN_DIVERGENCE_S, judge_own_data
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.protocol import Audit
-from straybit.chaos.workload.stores.store import DataWatch
 
 INTERVAL_S = 0.3
 

@@ -14,6 +14,7 @@ from straybit.chaos.errors import EarlyLossError, InvalidTrial, TargetError, Uns
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.catalog import BY_NAME, WORKLOADS, WorkloadType
+from straybit.chaos.workload.connections.store import DataWatch, Store
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import (
     MAX_WRITES,
@@ -24,7 +25,6 @@ from straybit.chaos.workload.protocol import (
     Workload,
     on_each,
 )
-from straybit.chaos.workload.stores.store import DataWatch, Store
 from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
 
 SEED_TIMEOUT_S = 15.0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.messages.rehearsal import MessageRehearsal
 from straybit.chaos.workload.messages.workload import Messages
 from straybit.chaos.workload.mixed.workload import HotKeys
@@ -10,7 +11,6 @@ from straybit.chaos.workload.once.workload import WriteOnce
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import Workload
 from straybit.chaos.workload.rehearsal import Rehearsal
-from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.transactions.workload import Transactions
 
 WorkloadType = type[Workload]

@@ -6,11 +6,11 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 
 from straybit.chaos.errors import TargetError
+from straybit.chaos.workload.connections.grouping import Groups, divide, group_around
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.chaos.workload.once.survey import Survey
 from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.stores.grouping import Groups, divide, group_around
-from straybit.chaos.workload.stores.store import Store
 
 
 def find_stores(

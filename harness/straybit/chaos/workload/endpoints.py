@@ -17,6 +17,9 @@ import tenacity
 
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.operations import Origin, Put, Status, TrialStage
+from straybit.chaos.workload.connections.quota import Quota
+from straybit.chaos.workload.connections.s3 import Boto3Connection, object_store
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.generators import KeySpace, every_kind
 from straybit.chaos.workload.probes import (
     MAX_LOGGED_PROBES,
@@ -37,9 +40,6 @@ from straybit.chaos.workload.s3_clients import (
     S3Request,
     S3Route,
 )
-from straybit.chaos.workload.stores.quota import Quota
-from straybit.chaos.workload.stores.s3 import Boto3Connection, object_store
-from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.traffic import GeneratedTraffic
 from straybit.quoting import gate
 from straybit.target import Notice

@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
 
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S
 from straybit.target import Time
 
 POLL_INTERVAL_S = 0.02

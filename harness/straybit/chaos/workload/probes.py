@@ -6,11 +6,11 @@ import itertools
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
+from straybit.chaos.workload.connections.keys import KeyConnection
+from straybit.chaos.workload.connections.quota import Quota
+from straybit.chaos.workload.connections.s3_errors import raise_unless_ok
 from straybit.chaos.workload.payloads import payload
 from straybit.chaos.workload.s3_clients import Reply, S3Request
-from straybit.chaos.workload.stores.keys import KeyConnection
-from straybit.chaos.workload.stores.quota import Quota
-from straybit.chaos.workload.stores.s3_errors import raise_unless_ok
 from straybit.chaos.workload.traffic import describe_reply
 
 PROBE_BYTES = 64

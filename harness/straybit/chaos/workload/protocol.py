@@ -15,9 +15,9 @@ import msgspec
 
 from straybit.chaos.history.operations import Operation, StoreLayout
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Duty, find_unmet
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
-from straybit.chaos.workload.stores.store import Store
 
 T = TypeVar("T")
 U = TypeVar("U")

@@ -7,10 +7,10 @@ from functools import partial
 
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.connections.keys import BatchReader
+from straybit.chaos.workload.connections.store import UsersProxy
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.recorder import describe_error
-from straybit.chaos.workload.stores.keys import BatchReader
-from straybit.chaos.workload.stores.store import UsersProxy
 from straybit.chaos.workload.unique_values import UniqueValues
 
 RETRY_INTERVAL_S = 0.3

@@ -29,11 +29,11 @@ from straybit.chaos.history.operations import (
     TrialStage,
     digest_of,
 )
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.keys import CountedValues
+from straybit.chaos.workload.connections.s3_errors import ReplyError
+from straybit.chaos.workload.connections.transactions import AbortedError, Committed
 from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.chaos.workload.stores.keys import CountedValues
-from straybit.chaos.workload.stores.s3_errors import ReplyError
-from straybit.chaos.workload.stores.transactions import AbortedError, Committed
 from straybit.quoting import gate
 
 MAX_ERROR_LENGTH = 200

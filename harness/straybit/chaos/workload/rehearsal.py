@@ -6,8 +6,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.stores.store import Store
 
 
 class ShownValues(NamedTuple):

@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt
 from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.stores.store import Store
 
 
 class UniqueValues(ABC):

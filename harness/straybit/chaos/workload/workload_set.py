@@ -13,9 +13,9 @@ from typing import TypeVar
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload import hurry
 from straybit.chaos.workload.capabilities import Rusher, ValueWriter
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.pacer import Lane, Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions, Workload, on_each
-from straybit.chaos.workload.stores.store import DataWatch
 from straybit.chaos.workload.unique_values import UniqueValues
 
 T = TypeVar("T")

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
 
-from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.connections.connection import Kind
 from straybit.drivers.contract import (
     failures,
     footprint,

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.drivers.contract.checks import assert_equal, error_of, eventually, retry
 from straybit.drivers.contract.process import free_port
 from straybit.drivers.contract.run import (

@@ -4,8 +4,8 @@ from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from straybit.chaos.workload.stores.connection import Kind, UnmetError
-from straybit.chaos.workload.stores.keys import RelayedValues
+from straybit.chaos.workload.connections.connection import Kind, UnmetError
+from straybit.chaos.workload.connections.keys import RelayedValues
 from straybit.chaos.workload.values import text_of
 from straybit.drivers.contract.checks import assert_equal, error_of, eventually
 from straybit.drivers.contract.run import AnyDriver, Read, Run, Write

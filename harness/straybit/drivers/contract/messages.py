@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from contextlib import closing
 from functools import partial
 
-from straybit.chaos.workload.stores.broker import Message
-from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.connections.broker import Message
+from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.values import message_of
 from straybit.drivers.contract.checks import PATIENCE_S, assert_equal, eventually
 from straybit.drivers.contract.run import AnyDriver, Read, Run, Write

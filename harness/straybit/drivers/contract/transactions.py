@@ -2,8 +2,8 @@
 
 from functools import partial
 
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.transactions import AbortedError, ReadOnlyError
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.transactions import AbortedError, ReadOnlyError
 from straybit.drivers.contract.checks import assert_equal, error_of, eventually, retry
 from straybit.drivers.contract.run import AnyDriver, Read, Run, Write
 

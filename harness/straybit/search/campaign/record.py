@@ -78,7 +78,7 @@ def _needs_tracer(system: ComposeSystem, selector: MessageSelector, provoke: str
     wire = find_wire(host.links.wire_for(selector.link, selector.kind))
     is_attached = host.links.link_set(ALL_LINKS) is not None
     is_set = host.node_names.link_set(selector.link) is not None
-    is_in_cluster = is_set and host.services.hints.describes_cluster
+    is_in_cluster = is_set and host.services.description.describes_cluster
     return bool(provoke) or (is_attached and (is_in_cluster or reads_datagrams(wire)))
 
 

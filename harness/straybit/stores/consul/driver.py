@@ -10,7 +10,7 @@ from os.path import commonprefix
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.stores.capabilities import LogDriver
 from straybit.stores.consul.contents import read_keys
 from straybit.stores.consul.survey import ConsulSurveyor

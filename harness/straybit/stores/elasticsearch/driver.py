@@ -15,9 +15,9 @@ from http.client import HTTPConnection
 from typing import Any, ClassVar, NamedTuple
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.chaos.workload.stores.keys import RelayedValues
-from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.keys import RelayedValues
+from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.capabilities import Flusher, LateSaver
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.elasticsearch.contents import read_index

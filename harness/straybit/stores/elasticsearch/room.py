@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
-from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.listeners import Listener
 
 _DISK = "cluster.routing.allocation.disk"

@@ -11,8 +11,8 @@ from http.client import HTTPConnection
 from typing import Any, ClassVar, Literal
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.capabilities import BackupStressor, LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.etcd.contents import read_keys

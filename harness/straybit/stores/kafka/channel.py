@@ -14,7 +14,7 @@ from kafka.protocol.parser import KafkaProtocol
 from kafka.protocol.producer import ProduceRequest
 from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.driver import LoginError, UnsupportedServerError
 
 CLIENT_ID = "straybit"

@@ -9,7 +9,7 @@ from typing import NoReturn, Self
 
 from kafka import KafkaConsumer, errors
 
-from straybit.chaos.workload.stores.broker import POLL_S, ChecksumError, Message, Position
+from straybit.chaos.workload.connections.broker import POLL_S, ChecksumError, Message, Position
 from straybit.stores.catalog import with_library_advice
 from straybit.stores.kafka.channel import CLIENT_ID
 from straybit.stores.kafka.directory import IDENTITIES, KafkaNode, find_peer

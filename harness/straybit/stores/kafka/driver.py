@@ -15,7 +15,7 @@ from functools import partial
 from typing import Self
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.broker import LogReader
+from straybit.chaos.workload.connections.broker import LogReader
 from straybit.stores.own_data.contents import (
     DatasetReader,
     Parts,
@@ -28,8 +28,8 @@ with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.steady import await_no_problems
-from straybit.chaos.workload.stores.broker import LOG_KINDS, POLL_S, LogPage, Message, Position
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.broker import LOG_KINDS, POLL_S, LogPage, Message, Position
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.broker import BrokerDriver
 from straybit.stores.driver import FollowerError, LoginError, ServerError, T, before_sending
 from straybit.stores.kafka import requests

@@ -9,7 +9,7 @@ import google_crc32c
 from kafka.errors import CorruptRecordError
 from kafka.record import MemoryRecords, MemoryRecordsBuilder
 
-from straybit.chaos.workload.stores.broker import ChecksumError, LogPage, Message, Position
+from straybit.chaos.workload.connections.broker import ChecksumError, LogPage, Message, Position
 
 PARTITION = 0
 """The only partition of each topic."""

@@ -12,7 +12,7 @@ from pymongo import collection, errors
 from pymongo.read_concern import ReadConcern
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.stores.capabilities import BackupStressor, CandidacyQuery, Flusher
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
 from straybit.stores.keys import KeyDriver, batches_of

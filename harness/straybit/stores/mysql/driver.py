@@ -9,9 +9,9 @@ from typing import Any, ClassVar, Literal
 import pymysql
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.chaos.workload.stores.limits import Limit, Unit
-from straybit.chaos.workload.stores.transactions import AbortedError, Committed, ListStep
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.limits import Limit, Unit
+from straybit.chaos.workload.connections.transactions import AbortedError, Committed, ListStep
 from straybit.stores.capabilities import BackupStressor
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
 from straybit.stores.mysql.contents import read_table

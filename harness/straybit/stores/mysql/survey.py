@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.surveyor import (
     MAX_DATASETS,
     OWN_PREFIX,

@@ -9,7 +9,7 @@ from __future__ import annotations
 from nats.aio.client import Client
 from nats.js import JetStreamContext, api
 
-from straybit.chaos.workload.stores.broker import LogPage
+from straybit.chaos.workload.connections.broker import LogPage
 from straybit.stores.nats.pull import Puller, message_in
 
 MAX_PLACEMENTS = 60

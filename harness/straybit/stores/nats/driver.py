@@ -17,7 +17,7 @@ from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.broker import (
+from straybit.chaos.workload.connections.broker import (
     LOG_KINDS,
     POLL_S,
     LogPage,
@@ -25,8 +25,8 @@ from straybit.chaos.workload.stores.broker import (
     Message,
     Position,
 )
-from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.connections.connection import RefusedError
+from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.broker import MAX_COPIES, BrokerDriver
 from straybit.stores.driver import FollowerError, LoginError, ServerError, UnsupportedServerError
 from straybit.stores.listeners import Listener

@@ -12,7 +12,7 @@ from contextlib import suppress
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from straybit.chaos.workload.stores.broker import Message, Position
+from straybit.chaos.workload.connections.broker import Message, Position
 
 GRACE_S = 1.0
 """How long to wait for the server's word that a pull has expired. Without a leader, none comes."""

@@ -12,8 +12,8 @@ from nats.aio.client import Client
 from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NotFoundError
 
-from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.connections.connection import RefusedError
+from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.listeners import Listener
 
 MIN_RESERVATION_BYTES = 10_000

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import Connection, RefusedError
+from straybit.chaos.workload.connections.connection import Connection, RefusedError
 
 MAX_COUNT = 2_000_000
 MAX_SAMPLE_BYTES = 8_000_000

@@ -11,8 +11,8 @@ from typing import Any
 from straybit.backends.clock import LIVE
 from straybit.chaos.history.own_data import DatasetChange, OwnDataCheck
 from straybit.chaos.history.survey import Dataset, StoreSurvey
+from straybit.chaos.workload.connections.pool import Connect
 from straybit.chaos.workload.recorder import describe_error
-from straybit.chaos.workload.stores.pool import Connect
 from straybit.stores.driver import ServerError
 from straybit.stores.node import StoreRun
 from straybit.stores.own_data.comparison import Comparison, Reading

@@ -13,10 +13,10 @@ from pg8000.exceptions import DatabaseError
 from tenacity import Retrying, retry_if_exception_type, stop_after_delay, wait_fixed
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.chaos.workload.stores.limits import Limit, Unit
-from straybit.chaos.workload.stores.replication import EndlessLogError
-from straybit.chaos.workload.stores.transactions import AbortedError
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.limits import Limit, Unit
+from straybit.chaos.workload.connections.replication import EndlessLogError
+from straybit.chaos.workload.connections.transactions import AbortedError
 from straybit.stores.capabilities import BackupStressor, Flusher, LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.listeners import Listener

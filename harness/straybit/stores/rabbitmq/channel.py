@@ -17,7 +17,7 @@ from typing import NamedTuple, TypeVar
 from pika import frame, spec
 from pika.amqp_object import Method
 
-from straybit.chaos.workload.stores.connection import RefusedError
+from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.driver import ServerError, UnsupportedServerError
 
 M = TypeVar("M", bound=Method)

@@ -10,9 +10,9 @@ import msgspec
 from pika import spec
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.broker import POLL_S, QUEUE_KINDS, Message
-from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.connections.broker import POLL_S, QUEUE_KINDS, Message
+from straybit.chaos.workload.connections.connection import RefusedError
+from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.broker import MAX_COPIES, BrokerDriver
 from straybit.stores.driver import FollowerError, LoginError, ServerError
 from straybit.stores.own_data.contents import (

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from straybit.chaos.workload.stores.limits import Limit, Unit
+from straybit.chaos.workload.connections.limits import Limit, Unit
 from straybit.stores.driver import ServerError
 from straybit.stores.node import StoreNode
 

@@ -19,8 +19,8 @@ from redis.crc import key_slot
 from redis.exceptions import MovedError, NoPermissionError
 
 from straybit.chaos.history.survey import Dataset
-from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
-from straybit.chaos.workload.stores.limits import Limit, Unit
+from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
+from straybit.chaos.workload.connections.limits import Limit, Unit
 from straybit.stores.capabilities import BackupStressor, LateSaver, LogDriver
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import BATCH, KeyDriver, batches_of

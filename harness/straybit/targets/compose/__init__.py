@@ -4,12 +4,13 @@ This package is a stack. Each part imports only from the rows below its own:
 
     target, cluster         the entry points: start a system, and build the fixture `cluster`
     backups                 run the commands of a backup and a restore, in a copy
-    maintenance, scaffold   upgrades and changes of members; `straybit init --file`
+    maintenance, drafting   upgrades and changes of members; `straybit init --file`
     session                 put the proxies in for one run, and leave the application as it was
     launch                  start the application or a copy
     copying                 read the original, and make a copy of it
     system                  the backend and the system that trials see
-    evidence, callers       read logs, states, stores and messages; watch the application
+    evidence, callers       read logs, states and messages; watch the application
+    store_drivers           connect the driver of each known store to its containers
     disks                   save, copy and restore volumes
     attach, fallback        the two ways to put proxies between the services
     network                 the names of nodes and links, and the traffic on these

@@ -70,17 +70,23 @@ def compose_site(system: ComposeSystem) -> Site:
 
 def _described_nodes(host: ComposeHost) -> list[str]:
     """Without groups, the services with commands may be mere clients, so all others count, too."""
-    hints = host.services.hints
-    if not (hints.groups or hints.stores):
+    description = host.services.description
+    if not (description.groups or description.stores):
         return []
-    commands = (hints.read, hints.get, hints.state, hints.leader, hints.healthy)
-    services = set[str]().union(*hints.groups.values(), *commands, hints.driven)
+    commands = (
+        description.read,
+        description.get,
+        description.state,
+        description.leader,
+        description.healthy,
+    )
+    services = set[str]().union(*description.groups.values(), *commands, description.driven)
     return [name for name in host.names() if name in services and name not in host.untested]
 
 
 def _require_described(host: ComposeHost, names: Iterable[str]) -> None:
     for name in map(without_port, names):
-        for service in host.services.hints.groups.get(name, [service_of(name)]):
+        for service in host.services.description.groups.get(name, [service_of(name)]):
             if blank := host.untested.get(service):
                 raise UndescribedError(f"{service} is untested: {blank}")
 
@@ -146,7 +152,7 @@ class _ContainerCommands(NodeCommands):
 
     def address(self, node: str, port: int) -> tuple[str, int]:
         container = self._only_container(node, "cluster.address")
-        store = self.host.services.hints.driven.get(service_of(container))
+        store = self.host.services.description.driven.get(service_of(container))
         from_inside = store is not None and bool(store.host)
         return self.host.services.routes.lasting(container, port, from_inside=from_inside)
 

@@ -27,7 +27,7 @@ from straybit.targets.compose.copying.attempts import CopyStarter
 from straybit.targets.compose.copying.in_place import needs_copy
 from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.starters import CopyStarters
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.disks.private_disks import PrivateDisks, refuse_left_disks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
@@ -51,12 +51,12 @@ class Launched:
 
 @dataclass(frozen=True, kw_only=True)
 class Launcher:
-    """`image` is the proxy's. With `is_draft`, the hints do not name the stores yet.
+    """`image` is the proxy's. With `is_draft`, the description does not name the stores yet.
 
     Both ways raise BackendError and TargetError, and undo everything after their block.
     """
 
-    hints: Hints
+    description: Description
     image: str
     is_draft: bool
     say: Say
@@ -66,7 +66,7 @@ class Launcher:
     def on_copy(self, application: Application, starters: CopyStarters) -> Iterator[Launched]:
         """Start a sealed copy."""
         self.show_progress(f"Copying {application.project}. Its own containers are only read.")
-        starter = starters.get(application, self.hints, self.say)
+        starter = starters.get(application, self.description, self.say)
         with _closing(Guardian()) as guardian, ExitStack() as stack:
             with _blaming_mounts(application, self.image):
                 launched = self._start_copy(starter, guardian, stack)
@@ -75,7 +75,7 @@ class Launcher:
     @contextmanager
     def in_place(self, application: ContainerGroup) -> Iterator[Launched]:
         """Use the application's own containers, and start them if none is running."""
-        if self.hints.copy:
+        if self.description.copy:
             raise TargetError(
                 "The description has `copy: true`, but this command works on your own containers. "
                 "To allow that, name a compose file without that key."
@@ -90,7 +90,7 @@ class Launcher:
             with _blaming_mounts(application, self.image):
                 if isinstance(application, Application) and self._needs_copy(application):
                     self.say("Using a copy of your folders, so that they stay as they are.")
-                    starter = starters.get(application, self.hints, self.say, is_sealed=False)
+                    starter = starters.get(application, self.description, self.say, is_sealed=False)
                     launched = self._start_copy(starter, guardian, stack)
                 else:
                     launched = self._start_own(application, guardian)
@@ -98,7 +98,7 @@ class Launcher:
 
     def _needs_copy(self, application: Application) -> bool:
         if application.summaries():
-            if self.hints.copy_mounts:
+            if self.description.copy_mounts:
                 self.say(
                     "`copy_mounts` has no effect on containers that exist. "
                     "They use your own folders."
@@ -106,7 +106,7 @@ class Launcher:
             return False
         return needs_copy(
             application.model,
-            self.hints,
+            self.description,
             stores=Original(application).stores,
             earlier_volumes=list_volumes(application.engine),
             is_draft=self.is_draft,
@@ -114,7 +114,7 @@ class Launcher:
 
     def _start_copy(self, starter: CopyStarter, guardian: Guardian, stack: ExitStack) -> Launched:
         on_private_disks = starter.is_sealed and not self.is_draft
-        project = starter.start(self.hints, guardian, on_private_disks=on_private_disks)
+        project = starter.start(self.description, guardian, on_private_disks=on_private_disks)
         stack.callback(project.close)
         if not project.application.originals:  # or else the set-up is long done
             self._await_set_up(project.application, is_new=True)
@@ -135,7 +135,7 @@ class Launcher:
         return Launched(application, guardian, created, was_running)
 
     def _await_set_up(self, application: ContainerGroup, *, is_new: bool) -> None:
-        if self.is_draft or self.hints.stores:
+        if self.is_draft or self.description.stores:
             await_first_start(application, self.say)
         application.await_health()
         for warning in describe_restarted_stores(application) if is_new else ():
@@ -148,7 +148,7 @@ class Launcher:
             service = application.service_in(summary)
             if service in services or (container := application.inspect(summary.id)) is None:
                 continue
-            for point in unmounted(self.hints.add_volumes.get(service, ()), container):
+            for point in unmounted(self.description.add_volumes.get(service, ()), container):
                 self.say(f"Giving {service} a temporary volume at {point}, for the tests of disks.")
                 mount = {"type": "volume", "target": point.replace("$", "$$")}
                 services[service].setdefault("volumes", []).append(mount)

@@ -29,7 +29,12 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying.addresses import leading_to
 from straybit.targets.compose.copying.attempts import IN_PLACE
 from straybit.targets.compose.copying.starters import CopyStarters
-from straybit.targets.compose.description.hints import KEY, Hints, hints_in, ignored_hints
+from straybit.targets.compose.description.description import (
+    KEY,
+    Description,
+    describe_ignored,
+    description_in,
+)
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.description.unusable import misspelling_of
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
@@ -83,13 +88,13 @@ class ProxiedApplication:
         return frozenset() if self.tls is None else self.tls.links()
 
 
-def read_hints(application: ContainerGroup, overrides: Hints, say: Say) -> Hints:
-    """Return the application's hints, and warn of those that are not read. Raises TargetError."""
+def read_description(application: ContainerGroup, overrides: Description, say: Say) -> Description:
+    """Return the description, and warn of any that is not read. Raises TargetError."""
     if isinstance(application, Application):
-        for warning in ignored_hints(application.files):
+        for warning in describe_ignored(application.files):
             say(warning)
-        if application.description is not None:
-            for warning in ignored_hints([application.description.path]):
+        if application.description_file is not None:
+            for warning in describe_ignored([application.description_file.path]):
                 say(warning)
         if wrong := misspelling_of(KEY, application.model):
             say(f"`{wrong}` in the compose file is not read. Write {KEY} instead.")
@@ -98,7 +103,7 @@ def read_hints(application: ContainerGroup, overrides: Hints, say: Say) -> Hints
                 f"{override.name} is left out. To include it, start the application yourself, "
                 "with `docker compose up --wait`."
             )
-    return hints_in(application.model, overrides)
+    return description_in(application.model, overrides)
 
 
 def command_as_test(
@@ -120,7 +125,7 @@ def command_as_test(
 @contextmanager
 def behind_proxies(
     application: ContainerGroup,
-    hints: Hints,
+    description: Description,
     run_test: RunTest,
     *,
     say: Say,
@@ -135,12 +140,16 @@ def behind_proxies(
     A compose application is started if none of its services is running.
     With `copies`, a sealed copy is started instead, and the application is only read.
     `say` gets what the user must know, such as restarts. For `names_replicas`, see `Attachment`.
-    With `is_draft`, the hints do not name the stores yet.
+    With `is_draft`, the description does not name the stores yet.
     Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
     """
     image = proxy_image(application.engine, show_progress)
     launcher = Launcher(
-        hints=hints, image=image, is_draft=is_draft, say=say, show_progress=show_progress
+        description=description,
+        image=image,
+        is_draft=is_draft,
+        say=say,
+        show_progress=show_progress,
     )
     if copies is None:
         launching = launcher.in_place(application)
@@ -156,7 +165,7 @@ def behind_proxies(
         with nullcontext(PortRoute()) if is_sealed else _route_to(application, image, say) as route:
             setup = _Setup(
                 running,
-                hints,
+                description,
                 image,
                 launched.guardian,
                 route,
@@ -201,7 +210,7 @@ class _Setup:
     """What both ways of adding proxies need."""
 
     application: ContainerGroup
-    hints: Hints
+    description: Description
     image: str
     guardian: Guardian
     route: PortRoute
@@ -231,7 +240,7 @@ class _Setup:
         self.guardian.set_undo("proxies", [removal])
 
         is_sealed = sealed_copy(self.application) is not None
-        may_damage = EVERY_HOST if is_sealed else self.hints.may_damage
+        may_damage = EVERY_HOST if is_sealed else self.description.may_damage
         attachment = Attachment(
             self.application, self.image, may_damage, names_replicas=self.names_replicas
         )
@@ -252,7 +261,9 @@ class _Setup:
         with (
             closing(attachment),
             closing(
-                ComposeServices(self.application, self.hints, attachment, self.say, self.route)
+                ComposeServices(
+                    self.application, self.description, attachment, self.say, self.route
+                )
             ) as services,
             leading_to(services.copy, services) if services.copy else nullcontext(),
         ):
@@ -288,11 +299,11 @@ class _Setup:
             f"Cannot attach: {reason}. Falling back to creating the services again, "
             "with proxies only on the links that the compose file shows."
         )
-        if self.hints.tls and self.tls.ends_tls:
+        if self.description.tls and self.tls.ends_tls:
             self.say("These proxies cannot end TLS, so `tls` has no effect.")
         proxies = recreate_behind_proxies(
             application,
-            self.hints,
+            self.description,
             self.image,
             self.guardian,
             route=self.route,
@@ -302,7 +313,7 @@ class _Setup:
         with (
             closing(
                 ComposeServices(
-                    application, self.hints, proxies, self.say, self.route, is_attached=False
+                    application, self.description, proxies, self.say, self.route, is_attached=False
                 )
             ) as services,
             _naming_exits(services, self.say),

@@ -27,12 +27,12 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying import reach
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.copy_disks import CopyDisks
-from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.evidence.s3_endpoints import find_endpoints, remove_bucket
-from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
+from straybit.targets.compose.session import behind_proxies, command_as_test, read_description
+from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.first_try import check_text, try_description
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.nodes import compose_system
@@ -84,25 +84,27 @@ def start_compose(
         application = Application(engine, [str(file)])
         if len(application.files) > 1:  # the header has named the first
             announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
-        hints = read_hints(application, Hints(), announce)
-        hints = msgspec.structs.replace(hints, groups={**hints.groups, **more_groups})
-        untested = check_text(application.model, hints, skips_blanks=skips_blanks)
-        described = hints = without_services(hints, untested)
-        is_only_for_disaster = needs_seal and reach.lacks_seal(hints)
+        description = read_description(application, Description(), announce)
+        description = msgspec.structs.replace(
+            description, groups={**description.groups, **more_groups}
+        )
+        untested = check_text(application.model, description, skips_blanks=skips_blanks)
+        described = description = without_services(description, untested)
+        is_only_for_disaster = needs_seal and reach.lacks_seal(description)
         if is_only_for_disaster:
-            hints, function = reach.sealed(application, hints, target.traffic)
+            description, function = reach.sealed(application, description, target.traffic)
             target = Compose(target.file, function)
-        reach.check_reach(application, hints, has_function=target.traffic is not None)
+        reach.check_reach(application, description, has_function=target.traffic is not None)
         # Tests in place change the original, so a seed would not last.
-        starters = copies if copies and hints.copy else own_copies
+        starters = copies if copies and description.copy else own_copies
         with behind_proxies(
             application,
-            hints,
-            _as_test(target, hints, application.folder),
+            description,
+            _as_test(target, description, application.folder),
             say=announce,
             show_progress=LOG.info,
             names_replicas=True,
-            copies=starters if hints.copy or is_only_for_disaster else None,
+            copies=starters if description.copy or is_only_for_disaster else None,
         ) as session:
             session.services.covers_replicas = True
             host = ComposeHost(session.services, session.proxies.server, seed)
@@ -156,7 +158,7 @@ def _own_data(host: ComposeHost, disks: ClusterDisks) -> Iterator[ExitStack]:
         endpoints = clients.enter_context(closing(host.s3_endpoints))
         for endpoint in find_endpoints(host.services):
             endpoints.add(endpoint)
-        for name, settings in host.services.hints.stores.items():
+        for name, settings in host.services.description.stores.items():
             store = DrivenStore(host.services, name, settings)
             host.driven.append(clients.enter_context(closing(store)))
         removal.callback(_remove_bucket, host, disks)
@@ -190,13 +192,13 @@ def _revive(host: ComposeHost) -> None:
             host.services.revive()
 
 
-def _as_test(target: Compose, hints: Hints, folder: Path) -> RunTest:
+def _as_test(target: Compose, description: Description, folder: Path) -> RunTest:
     """Return a function that runs this machine's traffic once, without comparing its output."""
     if (function := target.traffic) is not None:
         return lambda _: describe_failure(_call_function(function))
-    if not hints.traffic or not isinstance(hints.traffic, str):
+    if not description.traffic or not isinstance(description.traffic, str):
         return lambda _: ""
-    run = command_as_test(_traffic_command(folder, hints.traffic))
+    run = command_as_test(_traffic_command(folder, description.traffic))
     return lambda _: run(TRAFFIC_TIMEOUT_S)
 
 
@@ -206,7 +208,7 @@ def _sender(
     """Return a function that runs the traffic once, or None if there is no traffic."""
     if target.traffic is not None:
         return partial(_call_function, target.traffic)
-    traffic = services.hints.traffic
+    traffic = services.description.traffic
     if not traffic:
         return None
     if not isinstance(traffic, str):

@@ -24,11 +24,11 @@ from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.network import ProxyPerLink, ResettingNetwork
 from straybit.chaos.site import Site
 from straybit.chaos.trial.trials import Trials
+from straybit.chaos.workload.connections.s3 import object_store
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.probes import MAX_LOGGED_PROBES
 from straybit.chaos.workload.recorder import OperationLog
 from straybit.chaos.workload.s3_clients import CHECKSUMS, MODES, S3, Mode, S3Route
-from straybit.chaos.workload.stores.s3 import object_store
-from straybit.chaos.workload.stores.store import Store
 from straybit.environment import OwnBackend
 from straybit.target import Exit
 from straybit.targets.reference.beliefs import (

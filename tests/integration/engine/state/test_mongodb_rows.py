@@ -6,10 +6,10 @@ from bson import Decimal128, Int64
 from pymongo import MongoClient
 from store_readers import changed, reading
 
+from straybit.engine.state.readers import mongodb
+from straybit.engine.state.readers.logins import StoreLogin
+from straybit.engine.state.readers.mongodb import MongodbReader
 from straybit.engine.state.rows import StoreError
-from straybit.engine.state.stores import mongodb
-from straybit.engine.state.stores.logins import StoreLogin
-from straybit.engine.state.stores.mongodb import MongodbReader
 
 pytestmark = pytest.mark.fetched
 

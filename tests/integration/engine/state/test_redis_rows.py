@@ -13,11 +13,11 @@ from straybit.apps.application.options import SubjectOptions
 from straybit.apps.application.session import open_session
 from straybit.apps.application.state import open_state
 from straybit.backends.clock import LIVE
+from straybit.engine.state.readers.logins import StoreLogin
+from straybit.engine.state.readers.redis import RedisReader
 from straybit.engine.state.rows import StoreError
-from straybit.engine.state.stores.logins import StoreLogin
-from straybit.engine.state.stores.redis import RedisReader
 from straybit.stores.references import LoginSource
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 
 PASSWORD = "only for this test"
 
@@ -116,8 +116,8 @@ def test_a_store_without_a_login_is_not_empty(address):
 def test_the_state_of_an_application(address, client, monkeypatch):
     """The traffic shows the store, its password and its database, and reading causes none."""
     monkeypatch.setenv("CACHE_URL", "redis://{}:{}".format(*address))
-    hints = Hints(exclude={"cache": ("beat*",)})
-    options = SubjectOptions(test=[sys.executable], through=["CACHE_URL"], hints=hints)
+    description = Description(exclude={"cache": ("beat*",)})
+    options = SubjectOptions(test=[sys.executable], through=["CACHE_URL"], description=description)
     said = []
     with (
         open_session(options, print) as session,
@@ -140,6 +140,6 @@ def test_the_state_of_an_application(address, client, monkeypatch):
         with closing(open_state(session, without_login, said.append)) as state:
             assert (state.stores, state.unread) == (set(), {"cache": said[-1]})
 
-        session.hints = Hints(state={"cache": "echo 1"})
+        session.description = Description(state={"cache": "echo 1"})
         with closing(open_state(session, without_login, print)) as state:
             assert (state.stores, state.commands, state.unread) == ({"cache"}, {"cache"}, {})

@@ -6,10 +6,10 @@ import boto3
 import pytest
 import servers
 
+from straybit.engine.state.readers.access import StoreAccess
+from straybit.engine.state.readers.logins import StoreLogin
+from straybit.engine.state.readers.s3 import S3Reader
 from straybit.engine.state.rows import StoreError
-from straybit.engine.state.stores.access import StoreAccess
-from straybit.engine.state.stores.logins import StoreLogin
-from straybit.engine.state.stores.s3 import S3Reader
 from straybit.stores.references import LoginSource
 from straybit_faults.about import WholeMessage
 from straybit_faults.wire import Direction

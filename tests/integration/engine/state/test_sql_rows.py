@@ -14,12 +14,12 @@ from store_readers import changed, reading
 
 from straybit.apps.application.store_places import LocalPlaces
 from straybit.backends.clock import LIVE
+from straybit.engine.state.readers import mysql_tables, postgres_tables
+from straybit.engine.state.readers.logins import StoreLogin
+from straybit.engine.state.readers.mysql import MysqlReader
+from straybit.engine.state.readers.postgres import PostgresReader
+from straybit.engine.state.readers.sqlite import SqliteReader
 from straybit.engine.state.rows import StoreError
-from straybit.engine.state.stores import mysql_tables, postgres_tables
-from straybit.engine.state.stores.logins import StoreLogin
-from straybit.engine.state.stores.mysql import MysqlReader
-from straybit.engine.state.stores.postgres import PostgresReader
-from straybit.engine.state.stores.sqlite import SqliteReader
 
 pytestmark = pytest.mark.fetched
 

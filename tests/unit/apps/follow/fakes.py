@@ -9,7 +9,7 @@ from straybit.engine.capture.messages import TrafficReader
 from straybit.engine.experiment.runner import Failure
 from straybit.quoting.complaints import SERVICE_LOGS
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit_faults.aim import places_of
 from straybit_faults.identity import matches
 from straybit_faults.receipt import Receipt
@@ -166,7 +166,7 @@ class Services(ComposeServices):
     """
 
     def __init__(self, owner="db"):
-        self.hints = Hints(state={owner: "print"})
+        self.description = Description(state={owner: "print"})
         self.names = []
         self.leaving = set()
         self.lines = []

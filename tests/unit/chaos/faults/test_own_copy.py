@@ -6,10 +6,10 @@ import pytest
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.faults.own_copy import CopyEvidence, find_evidence
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.keys import BatchReader, KeyConnection
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection
-from straybit.chaos.workload.stores.store import Store
 
 
 class NewNode(KeyConnection, BatchReader):

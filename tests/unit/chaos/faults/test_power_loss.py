@@ -9,11 +9,11 @@ from straybit import PowerLoss
 from straybit.backends.clock import LIVE
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.keys import BatchReader, KeyConnection, RelayedValues
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.workload import WriteOnce
 from straybit.chaos.workload.protocol import Conditions, Opening
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection, RelayedValues
-from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.disk.private.protocol import CutResult
 

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from straybit.chaos.workload.stores.calls import ClientCalls
+from straybit.chaos.workload.connections.calls import ClientCalls
 
 
 def test_a_consumer_keeps_what_a_late_receive_returns():

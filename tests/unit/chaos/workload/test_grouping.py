@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.chaos.workload.stores.grouping import divide
+from straybit.chaos.workload.connections.grouping import divide
 
 TWO_PAIRS = {"a": "ab", "c": "cd"}
 

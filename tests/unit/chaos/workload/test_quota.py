@@ -4,12 +4,12 @@ import pytest
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.checkers.ledger import check_ledger
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.s3 import Boto3Connection
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.workload import WriteOnce
 from straybit.chaos.workload.protocol import Audit
 from straybit.chaos.workload.s3_clients import Reply
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.s3 import Boto3Connection
-from straybit.chaos.workload.stores.store import Store
 
 
 class SmallBucket:

@@ -7,9 +7,9 @@ import pytest
 from botocore.awsrequest import AWSResponse
 from urllib3 import HTTPResponse
 
+from straybit.chaos.workload.connections.connection import Kind, RefusedError, UnmetError
+from straybit.chaos.workload.connections.s3 import ETags, S3Connection
 from straybit.chaos.workload.s3_clients import S3Address
-from straybit.chaos.workload.stores.connection import Kind, RefusedError, UnmetError
-from straybit.chaos.workload.stores.s3 import ETags, S3Connection
 
 NO_SUCH_KEY = b"<Error><Code>NoSuchKey</Code></Error>"
 

@@ -8,10 +8,10 @@ import pytest
 from straybit import RefusedError
 from straybit.backends.clock import LIVE
 from straybit.chaos.history.operations import Status
+from straybit.chaos.workload.connections.client import ClientConnection, kinds_of
+from straybit.chaos.workload.connections.pool import MAX_IDLE, ConnectionPool
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.stores.client import ClientConnection, kinds_of
-from straybit.chaos.workload.stores.pool import MAX_IDLE, ConnectionPool
-from straybit.chaos.workload.stores.store import Store
 
 
 class Client:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.engine.state.stores.command import changes_in_output
+from straybit.engine.state.readers.command import changes_in_output
 
 
 def changes(before, after):

@@ -2,10 +2,10 @@
 
 import pytest
 
+from straybit.engine.state.readers import mirror
+from straybit.engine.state.readers.cells import MAX_CELL_LENGTH, SHOWN_LENGTH, cells_of
+from straybit.engine.state.readers.mirror import RowMirror, TableScan, chunk_of
 from straybit.engine.state.rows import StoredRow, StoreError
-from straybit.engine.state.stores import mirror
-from straybit.engine.state.stores.cells import MAX_CELL_LENGTH, SHOWN_LENGTH, cells_of
-from straybit.engine.state.stores.mirror import RowMirror, TableScan, chunk_of
 from straybit.quoting import gate
 
 

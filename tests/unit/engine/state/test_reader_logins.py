@@ -5,14 +5,14 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
-from straybit.engine.state.stores import logins
-from straybit.engine.state.stores.access import ServerReader, StoreAccess
-from straybit.engine.state.stores.logins import StoreLogin
-from straybit.engine.state.stores.mongodb import MongodbReader
-from straybit.engine.state.stores.mysql import MysqlReader
-from straybit.engine.state.stores.postgres import PostgresReader
-from straybit.engine.state.stores.redis import RedisReader
-from straybit.engine.state.stores.s3 import S3Reader
+from straybit.engine.state.readers import logins
+from straybit.engine.state.readers.access import ServerReader, StoreAccess
+from straybit.engine.state.readers.logins import StoreLogin
+from straybit.engine.state.readers.mongodb import MongodbReader
+from straybit.engine.state.readers.mysql import MysqlReader
+from straybit.engine.state.readers.postgres import PostgresReader
+from straybit.engine.state.readers.redis import RedisReader
+from straybit.engine.state.readers.s3 import S3Reader
 from straybit.stores.catalog import facts_for
 from straybit.stores.logins import find_logins
 from straybit.stores.references import LoginSource

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.engine.state.stores.logins import StoreLogin, logins_for
+from straybit.engine.state.readers.logins import StoreLogin, logins_for
 from straybit.stores.references import LoginSource
 
 FILES = {"/password": "p@ss\n", "/url": "mysql://ann:p%40ss@db/shop\n"}

@@ -9,8 +9,8 @@ from talks import sides
 
 from straybit.engine.capture.calls import pair_messages
 from straybit.engine.capture.unread import unread_in
+from straybit.engine.state.readers.accepted import AcceptedEffects
 from straybit.engine.state.rows import RowChange
-from straybit.engine.state.stores.accepted import AcceptedEffects
 from straybit.quoting import gate
 from straybit.testing import check_wire
 from straybit_faults.values import ranked_flips

@@ -4,7 +4,7 @@ import pytest
 
 from straybit.engine.capture.messages import TrafficReader
 from straybit.targets.compose.callers.requests import RequestLog
-from straybit.targets.compose.description.callers import CallerHint, find_mistakes
+from straybit.targets.compose.description.callers import CallerSettings, find_mistakes
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -68,15 +68,15 @@ def test_an_earlier_success_does_not_count():
 
 
 @pytest.mark.parametrize(
-    ("hint", "words"),
+    ("settings", "words"),
     [
-        (CallerHint(get="80/"), "needs the `requests`"),
-        (CallerHint({"db": ("read",)}, get="/health"), "needs a port"),
-        (CallerHint({"dbs": ("read",)}), "`stores` has no 'dbs'"),
-        (CallerHint({"db": ("reads",)}), "unknown kind 'reads'"),
+        (CallerSettings(get="80/"), "needs the `requests`"),
+        (CallerSettings({"db": ("read",)}, get="/health"), "needs a port"),
+        (CallerSettings({"dbs": ("read",)}), "`stores` has no 'dbs'"),
+        (CallerSettings({"db": ("reads",)}), "unknown kind 'reads'"),
     ],
 )
-def test_a_caller_that_could_not_be_checked_is_a_mistake(hint, words):
+def test_a_caller_that_could_not_be_checked_is_a_mistake(settings, words):
     """It would pass without any evidence."""
-    (mistake,) = find_mistakes({"web": hint}, ["db"])
+    (mistake,) = find_mistakes({"web": settings}, ["db"])
     assert words in str(mistake)

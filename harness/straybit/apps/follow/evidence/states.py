@@ -14,7 +14,7 @@ from straybit.apps.follow.evidence.memory import RunMemory
 from straybit.apps.follow.evidence.shapes import amounts_in
 from straybit.engine.state.effects import NOW, Effect, Measure
 from straybit.engine.state.lines import TIME
-from straybit.engine.state.stores.command import changes_in_output
+from straybit.engine.state.readers.command import changes_in_output
 from straybit.engine.state.usual import UsualEffect
 from straybit_faults.values.flips import to_decimal
 

@@ -16,7 +16,7 @@ from straybit.chaos.checkers.ledger import check_ledger, stale_reads, store_logs
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.history.operations import Get, List, Operation, PutIf, Status, TrialStage
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.connections.connection import Kind
 from straybit.journal.data_checks import PromiseVerdict
 
 MIN_TELLING_READS = 5

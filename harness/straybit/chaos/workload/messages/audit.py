@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import USUAL_LAG_S
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.connections.broker import ChecksumError
 from straybit.chaos.workload.messages.topic import LogReading, Topic
 from straybit.chaos.workload.messages.traffic import Consumers
 from straybit.chaos.workload.protocol import Audit, Owed
 from straybit.chaos.workload.recorder import next_event
-from straybit.chaos.workload.stores.broker import ChecksumError
 
 SWEEP_ATTEMPTS = 3
 QUIET_S = 5.0

@@ -12,8 +12,8 @@ from collections.abc import Iterable
 import msgspec
 
 from straybit.chaos.history.operations import LoggedMessage, Operation, Receive, Send
+from straybit.chaos.workload.connections.broker import Message, Position, Topics
 from straybit.chaos.workload.recorder import OperationLog
-from straybit.chaos.workload.stores.broker import Message, Position, Topics
 from straybit.chaos.workload.values import key_of_message, split_key
 from straybit.quoting import gate
 

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator
 
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.messages.topic import LogReading, NoCopyError, Topic
 from straybit.chaos.workload.messages.traffic import Consumers
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.recorder import describe_error
-from straybit.chaos.workload.stores.connection import Kind
 
 SEED_MESSAGES = 6
 JOIN_FACTOR = 3

@@ -20,14 +20,14 @@ from straybit.chaos.history.operations import (
     StoreLayout,
     TrialStage,
 )
+from straybit.chaos.workload.connections.broker import BrokerConnection, LogReader
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt
 from straybit.chaos.workload.messages.ledger import MessageLedger, at_position, is_quoted
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import Recorder, describe_error, next_event
-from straybit.chaos.workload.stores.broker import BrokerConnection, LogReader
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import digits_of, make_key, message_of, split_key
 

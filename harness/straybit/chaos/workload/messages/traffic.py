@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from functools import partial
 
+from straybit.chaos.workload.connections.broker import BrokerConnection
+from straybit.chaos.workload.connections.load import AFTER_FAULT_S, MAX_RATE, fit_rate
 from straybit.chaos.workload.messages.topic import Topic
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.protocol import MAX_WRITES, Conditions
-from straybit.chaos.workload.stores.broker import BrokerConnection
-from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE, fit_rate
 
 SEND_INTERVAL_S = 0.1
 MAX_BATCH_S = 0.3

@@ -17,6 +17,8 @@ from straybit.chaos.workload.capabilities import (
     TrafficProbe,
     ValueWriter,
 )
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt, Duty
 from straybit.chaos.workload.messages.audit import TopicAudit, sweep
 from straybit.chaos.workload.messages.seeding import fill_reserve, seed, send_first_messages
@@ -33,8 +35,6 @@ from straybit.chaos.workload.protocol import (
 )
 from straybit.chaos.workload.proxies import admit_proxies
 from straybit.chaos.workload.recorder import next_event
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.store import Store
 
 MAX_FAILURES = 2
 """How many failed sends through a node chance cannot explain."""

@@ -8,12 +8,12 @@ from contextlib import suppress
 
 from straybit.chaos.checkers.confirmation import confirming_reads
 from straybit.chaos.history.operations import StoreLayout, TrialStage
+from straybit.chaos.workload.connections.connection import Kind, UnmetError
 from straybit.chaos.workload.kind_probe import Attempt, Duty, KindProbe
 from straybit.chaos.workload.mixed.keys import HotKey
 from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import describe_error
-from straybit.chaos.workload.stores.connection import Kind, UnmetError
 
 EFFECT_TIMEOUT_S = 5.0
 """How long the effect of one operation may take to show."""

@@ -7,9 +7,9 @@ from collections.abc import Collection
 
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.workload.connections.store import KeyPath, Store
 from straybit.chaos.workload.once.survey import Survey
 from straybit.chaos.workload.protocol import NotReadyError, Opening
-from straybit.chaos.workload.stores.store import KeyPath, Store
 
 
 def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:

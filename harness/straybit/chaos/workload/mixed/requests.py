@@ -8,20 +8,20 @@ from dataclasses import dataclass
 from functools import partial
 
 from straybit.chaos.history.operations import Delete, Origin, Put, PutIf, TrialStage
-from straybit.chaos.workload.mixed.keys import HotKey, KeyPool
-from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.protocol import on_each, read_each
-from straybit.chaos.workload.recorder import OperationLog, Recorder
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.keys import (
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.keys import (
     ConditionalWriter,
     Deleter,
     KeyConnection,
     Lister,
     StagedWriter,
 )
-from straybit.chaos.workload.stores.room import Room
-from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
+from straybit.chaos.workload.connections.room import Room
+from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S, Store
+from straybit.chaos.workload.mixed.keys import HotKey, KeyPool
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.protocol import on_each, read_each
+from straybit.chaos.workload.recorder import OperationLog, Recorder
 
 SMALL_BYTES = 100
 READERS_PER_NODE = 8

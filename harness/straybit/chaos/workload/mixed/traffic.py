@@ -11,15 +11,15 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from straybit.chaos.history.operations import StoreLayout, TrialStage
+from straybit.chaos.workload.connections.connection import Kind, UnmetError
+from straybit.chaos.workload.connections.s3 import PART_BYTES
+from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S
 from straybit.chaos.workload.mixed.duties import NEEDS_VALUE
 from straybit.chaos.workload.mixed.keys import COLD_KEYS, HotKey, KeyPool
 from straybit.chaos.workload.mixed.requests import SMALL_BYTES, KeyRequests, LoggedKeys
 from straybit.chaos.workload.mixed.tryout import TryoutResult
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.protocol import Conditions
-from straybit.chaos.workload.stores.connection import Kind, UnmetError
-from straybit.chaos.workload.stores.s3 import PART_BYTES
-from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
 
 READ_WEIGHTS = {Kind.GET: 24, Kind.LIST: 8}
 WRITE_WEIGHTS = {

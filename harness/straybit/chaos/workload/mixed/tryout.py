@@ -9,12 +9,12 @@ from dataclasses import dataclass
 
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.operations import Get, StoreLayout, TrialStage
+from straybit.chaos.workload.connections.connection import Kind, UnmetError
 from straybit.chaos.workload.kind_probe import Duty, KindProbe
 from straybit.chaos.workload.mixed.duties import EFFECT_TIMEOUT_S, POLL_INTERVAL_S, KindSender
 from straybit.chaos.workload.mixed.keys import HotKey
 from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
 from straybit.chaos.workload.recorder import describe_error
-from straybit.chaos.workload.stores.connection import Kind, UnmetError
 
 KINDS = (
     *(Kind.GET, Kind.PUT, Kind.DELETE, Kind.LIST),

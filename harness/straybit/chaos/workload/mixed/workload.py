@@ -18,6 +18,8 @@ from straybit.chaos.history.operations import (
     TrialStage,
 )
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt, Duty
 from straybit.chaos.workload.mixed.duties import find_duties
 from straybit.chaos.workload.mixed.keys import COLD_KEYS
@@ -38,8 +40,6 @@ from straybit.chaos.workload.protocol import (
     layout_for_next_round,
 )
 from straybit.chaos.workload.recorder import next_event
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.store import Store
 
 MIN_LATE_PASSES = 3
 """How many passes over the keys show that a value has come, gone, and come again."""

@@ -20,10 +20,10 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
 
+from straybit.chaos.workload.connections.load import AFTER_FAULT_S, MAX_RATE, Load, fit_rate
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.protocol import Conditions
-from straybit.chaos.workload.stores.load import AFTER_FAULT_S, MAX_RATE, Load, fit_rate
 
 CLIENTS_PER_NODE = 8
 INTERVAL_S = 0.2

@@ -10,9 +10,9 @@ from collections.abc import Mapping
 
 from straybit.chaos.checkers.readings import Reading, find_owed
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.connections.store import KeyPath, Store
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.stores.store import KeyPath, Store
 
 PATIENCE_S = 0.5
 """The next pass of the audit tries again, since the fence itself may be lost."""

@@ -9,11 +9,11 @@ import threading
 from collections.abc import Sequence
 from contextlib import suppress
 
+from straybit.chaos.workload.connections.replication import ReplicationLog
+from straybit.chaos.workload.connections.room import Room
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import describe_error
-from straybit.chaos.workload.stores.replication import ReplicationLog
-from straybit.chaos.workload.stores.room import Room
 
 FIRST_ROUND_WRITES = 20
 """Each later round doubles the total, so that a short log gets little."""

@@ -22,13 +22,13 @@ from straybit.chaos.history.operations import (
     TrialStage,
     digest_of,
 )
+from straybit.chaos.workload.connections.connection import Connection, Kind, RefusedError
+from straybit.chaos.workload.connections.keys import BatchReader, KeyConnection, RelayedValues
+from straybit.chaos.workload.connections.store import KeyPath, Store
 from straybit.chaos.workload.kind_probe import Attempt, Duty, KindProbe
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each, read_each
 from straybit.chaos.workload.recorder import OperationLog, Recorder, describe_error, next_event
-from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError
-from straybit.chaos.workload.stores.keys import BatchReader, KeyConnection, RelayedValues
-from straybit.chaos.workload.stores.store import KeyPath, Store
 from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import body_of, make_key, text_of, value_of
 

@@ -8,8 +8,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from straybit.chaos.checkers.readings import Reading, StoreLog, find_owed
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.workload.capabilities import Capability
+from straybit.chaos.workload.connections.members import without
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.stores.members import without
 
 
 class MemberFollower(Capability):

@@ -17,11 +17,11 @@ from contextlib import suppress
 from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.history.full_copy import FullCopy, describe_filler
 from straybit.chaos.workload.capabilities import Capability
+from straybit.chaos.workload.connections.leader import POLL_INTERVAL_S, ask_for_leaders
+from straybit.chaos.workload.connections.replication import EndlessLogError
 from straybit.chaos.workload.once.filler import Filler
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.recorder import describe_error
-from straybit.chaos.workload.stores.leader import POLL_INTERVAL_S, ask_for_leaders
-from straybit.chaos.workload.stores.replication import EndlessLogError
 
 MARKED_KEYS = 500
 """A copy that lacks one write in a hundred has all of these less than once in a hundred times."""

@@ -10,10 +10,10 @@ from functools import partial
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.survey import StoreSurvey
+from straybit.chaos.workload.connections.store import KeyPath, Store
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import describe_early_loss, describe_loss, why_unseen
 from straybit.chaos.workload.pacer import WorkloadClock
-from straybit.chaos.workload.stores.store import KeyPath, Store
 
 SURVEY_WRITES = 40
 """How many writes tell a replica from a shard.

@@ -17,6 +17,7 @@ from straybit.chaos.history.operations import Operation, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.capabilities import Rusher, SpotChecker, TrafficProbe
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
 from straybit.chaos.workload.once.backups import BackupFollower, BackupWitness
 from straybit.chaos.workload.once.bursts import Bursts
@@ -41,7 +42,6 @@ from straybit.chaos.workload.protocol import (
 )
 from straybit.chaos.workload.proxies import admit_proxies
 from straybit.chaos.workload.recorder import next_event
-from straybit.chaos.workload.stores.store import Store
 
 FAILURES_OF_REPLICA = 2
 FAILURES_OF_SHARD = 10

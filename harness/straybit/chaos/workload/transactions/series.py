@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 from straybit.chaos.history.operations import Operation, Origin, Transact, TrialStage
+from straybit.chaos.workload.connections.store import Store
+from straybit.chaos.workload.connections.transactions import Committed, ListStep, Transactor
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.recorder import OperationLog, Recorder
-from straybit.chaos.workload.stores.store import Store
-from straybit.chaos.workload.stores.transactions import Committed, ListStep, Transactor
 
 HOT_LISTS = 6
 LIFETIMES = (12, 4, 4, 4)

@@ -12,12 +12,12 @@ from collections.abc import Callable
 from functools import partial
 
 from straybit.chaos.history.operations import TransactionLayout
+from straybit.chaos.workload.connections.connection import RefusedError
+from straybit.chaos.workload.connections.load import fit_rate
+from straybit.chaos.workload.connections.store import Store
+from straybit.chaos.workload.connections.transactions import AbortedError, ReadOnlyError
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import Conditions
-from straybit.chaos.workload.stores.connection import RefusedError
-from straybit.chaos.workload.stores.load import fit_rate
-from straybit.chaos.workload.stores.store import Store
-from straybit.chaos.workload.stores.transactions import AbortedError, ReadOnlyError
 from straybit.chaos.workload.transactions.series import Series
 
 RATE = 700.0

@@ -14,6 +14,9 @@ from straybit.chaos.history.isolation import Isolation
 from straybit.chaos.history.operations import Operation, TransactionLayout
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import Store
+from straybit.chaos.workload.connections.transactions import ReadOnlyError, Transactor
 from straybit.chaos.workload.once.fence import has_caught_up
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import (
@@ -28,9 +31,6 @@ from straybit.chaos.workload.protocol import (
     on_each,
 )
 from straybit.chaos.workload.recorder import describe_error, next_event
-from straybit.chaos.workload.stores.connection import Kind
-from straybit.chaos.workload.stores.store import Store
-from straybit.chaos.workload.stores.transactions import ReadOnlyError, Transactor
 from straybit.chaos.workload.transactions.series import Series
 from straybit.chaos.workload.transactions.traffic import TransactionClients
 

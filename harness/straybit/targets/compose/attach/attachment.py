@@ -27,7 +27,7 @@ from straybit_faults.client import ProxyServer
 class Attachment:
     """See `ApplicationProxies`. A link is created when its first connection arrives.
 
-    Call `start` first, and `close` in any case. `may_damage` is as in `Hints`.
+    Call `start` first, and `close` in any case. `may_damage` is as in `Description`.
     With `names_replicas`, each replica has links of its own, such as `web#2:db`.
     """
 

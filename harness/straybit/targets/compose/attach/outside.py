@@ -11,7 +11,7 @@ from straybit.stores.roles import store_in
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.programs import command_lines
-from straybit.targets.compose.description.hints import refuse_hosts
+from straybit.targets.compose.description.description import refuse_hosts
 from straybit.targets.compose.description.links import ComposeLink, outside_hosts
 
 

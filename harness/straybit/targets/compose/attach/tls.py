@@ -21,7 +21,7 @@ from straybit.targets.compose.attach.link_use import LinkUse
 from straybit.targets.compose.attach.reconnection import Reconnection
 from straybit.targets.compose.attach.tls_keys import read_pem
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import KEY
+from straybit.targets.compose.description.description import KEY
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.proxy.tls.status import CLIENT_CERTIFICATE
@@ -31,7 +31,7 @@ _NO_REQUESTS = "its connections were closed before any request"
 
 
 class TlsMode(Enum):
-    """Where TLS is ended: nowhere, before the services in the hint `tls`, or wherever it works."""
+    """Where TLS is ended: nowhere, before the services in `tls`, or wherever it works."""
 
     NONE = auto()
     NAMED = auto()
@@ -60,15 +60,15 @@ class TlsEnding:
         self._reconnection = reconnection
         self._mode = mode
         self._say = say
-        self._named = services.hints.tls if mode.ends_tls else {}
+        self._named = services.description.tls if mode.ends_tls else {}
         self._use = LinkUse(self._hub)
         self._tried: set[str] = set()
         self._refused: set[str] = set()
 
     def begin(self) -> None:
         """End TLS, and get the test to pass; this includes `Reconnection.begin`."""
-        for service, hint in self._named.items():
-            pem = read_pem(self._services, service, hint)
+        for service, settings in self._named.items():
+            pem = read_pem(self._services, service, settings)
             certificate = "its own certificate" if pem else "a throwaway certificate"
             self._say(f"The proxies end TLS on the links to {service}, with {certificate}.")
             if problem := self._hub.ask("", "end_tls", [], [service], pem):

@@ -12,16 +12,16 @@ from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
 from straybit.engine.capture.tls_option import MAX_PEM_SIZE
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import TlsHint
+from straybit.targets.compose.description.description import TlsSettings
 
 _NOT_A_FILE = 0x8F28_0000  # ModeType of Go's io/fs, which the engine reports
 
 
-def read_pem(services: ComposeServices, service: str, hint: TlsHint) -> bytes:
-    """Return the content of both files, or no bytes if the hint names none. Raises TargetError."""
-    if not (hint.certificate or hint.key):
+def read_pem(services: ComposeServices, service: str, settings: TlsSettings) -> bytes:
+    """Return the content of both files, or no bytes if none are named. Raises TargetError."""
+    if not (settings.certificate or settings.key):
         return b""
-    paths = (hint.certificate, hint.key)
+    paths = (settings.certificate, settings.key)
     if not all(path.startswith("/") for path in paths):
         raise TargetError(
             f"tls: name both the certificate and the key of {service}, "

@@ -18,8 +18,8 @@ from straybit.targets.compose.backups.folders import StoreFolders
 from straybit.targets.compose.description.backups import EXAMPLE
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import halt
-from straybit.targets.compose.evidence.driven_backup import DrivenBackup
 from straybit.targets.compose.network.node_names import container_of
+from straybit.targets.compose.store_drivers.driven_backup import DrivenBackup
 from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.readiness import START_POLL_S
 from straybit.targets.compose.system.system import ComposeSystem
@@ -39,7 +39,7 @@ class ContainerBackups(Backups):
     def drill(self, name: str, fault: str, *, keeps_old: bool, fills_disk: bool) -> ContainerDrill:
         """See Backups."""
         services = self._system.backend.services
-        described = services.hints.backups
+        described = services.description.backups
         if name not in described:
             advice = f"write `backups: {EXAMPLE}`"
             if described:
@@ -67,15 +67,15 @@ class ContainerDrill:
         self._explaining = partial(explaining, fault)
         self._keeps_old = keeps_old
         self._fills_disk = fills_disk
-        hints = host.services.hints
-        self._hint = hints.backups[name]
-        store = hints.stores.get(name) or hints.driven.get(name)
+        description = host.services.description
+        self._settings = description.backups[name]
+        store = description.stores.get(name) or description.driven.get(name)
         self._containers = host.containers_of(*(store.nodes if store else [name]))
         self.nodes = tuple(map(host.node_of, self._containers))
         driven = (one for one in host.driven if self._containers[0] in one.containers)
         self._store = DrivenBackup(next(driven, None))
         with self._explaining():
-            if (fills_disk or not keeps_old) and not self._hint.folders:
+            if (fills_disk or not keeps_old) and not self._settings.folders:
                 raise VolumeRefusedError(f"it needs the `folder` of backups.{name}")
             self._drill_containers.require(self._involved)
             self._require_volumes()
@@ -90,12 +90,12 @@ class ContainerDrill:
             )
 
     def _commands(self, key: str, leader: str) -> dict[str, str]:
-        return self._hint.commands(container_of(leader), self._services.hints.groups)[key]
+        return self._settings.commands(container_of(leader), self._services.description.groups)[key]
 
     @property
     def _involved(self) -> list[str]:
         """The nodes, and the containers of the commands."""
-        by_key = self._hint.commands(self._containers[0], self._services.hints.groups)
+        by_key = self._settings.commands(self._containers[0], self._services.description.groups)
         runners = (name for commands in by_key.values() for name in commands)
         return list(dict.fromkeys([*self._containers, *runners]))
 
@@ -127,7 +127,7 @@ class ContainerDrill:
             mounts = scope.mounts.get(name, {})
             data_points[name] = {point for point, volume in mounts.items() if volume}
         volumes = {name: self._drill_containers.volumes_of(name) for name in self._involved}
-        return StoreFolders(volumes, data_points, self._hint.folders)
+        return StoreFolders(volumes, data_points, self._settings.folders)
 
     def _require_private_disk(self) -> None:
         if self._folders.of_backups not in self._system.disks.private.covers.volumes:
@@ -183,7 +183,7 @@ class ContainerDrill:
         """See Drill."""
         with self._explaining():
             survivors = (
-                self._folders.describe_survivors(pattern) if self._hint.restore_files else ""
+                self._folders.describe_survivors(pattern) if self._settings.restore_files else ""
             )
             losses = self._folders.erase_data()
             self._drill_containers.replace(self._containers)
@@ -201,7 +201,7 @@ class ContainerDrill:
             if not (commands := self._commands("restore", leader)):
                 return ""
             self._await_servers()
-            if not self._hint.restore_files:
+            if not self._settings.restore_files:
                 inspect_empty()
             return self._runner.run("restore", commands)
 
@@ -211,7 +211,7 @@ class ContainerDrill:
         services = self._services
         with ExitStack() as stack:
             for name in services.names:
-                is_caller = service_of(name) in services.hints.callers
+                is_caller = service_of(name) in services.description.callers
                 if is_caller and name not in self._involved and services.running(name):
                     services.pause(name)
                     stack.callback(services.unpause, name)

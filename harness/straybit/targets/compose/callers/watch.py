@@ -21,7 +21,7 @@ from straybit.targets.compose.callers.requests import SETTLE_S
 from straybit.targets.compose.callers.traffic import CallerTraffic, why_get_fails
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.callers import SUBSCRIBE, CallerHint
+from straybit.targets.compose.description.callers import SUBSCRIBE, CallerSettings
 from straybit.targets.compose.network.node_names import ALL_LINKS
 from straybit.targets.compose.network.traffic import link_ends
 from straybit.waiting import waiting_for
@@ -38,35 +38,39 @@ class CallerWatch:
     def __init__(self, services: ComposeServices, links: ComposeLinks) -> None:
         self._services = services
         self._links = links
-        self._hints = services.hints
+        self._description = services.description
         self._health = ContainerHealth(services)
-        self._traffic = CallerTraffic(services, links.server, self._hints.callers)
+        self._traffic = CallerTraffic(services, links.server, self._description.callers)
         self._broken: set[str] = set()
         self.left_out: dict[str, str] = {}
         """The containers that some trials have not checked, each with the first reason."""
 
-    def _hint_of(self, container: str) -> CallerHint:
-        return self._hints.callers[service_of(container)]
+    def _settings_of(self, container: str) -> CallerSettings:
+        return self._description.callers[service_of(container)]
 
     @property
     def _containers(self) -> list[str]:
         """A consumer has nothing to acknowledge while its producer fails, so it comes later."""
 
         def is_consumer(name: str) -> bool:
-            return any("acknowledge" in kinds for kinds in self._hint_of(name).requests.values())
+            return any(
+                "acknowledge" in kinds for kinds in self._settings_of(name).requests.values()
+            )
 
-        names = (name for name in self._services.names if service_of(name) in self._hints.callers)
+        names = (
+            name for name in self._services.names if service_of(name) in self._description.callers
+        )
         return sorted(names, key=is_consumer)
 
     def _services_of(self, store: str) -> list[str]:
-        settings = self._hints.stores[store]
+        settings = self._description.stores[store]
         return [*settings.nodes, *settings.proxies]
 
     # -- before a trial ----------------------------------------------------------------------------
 
     def learn(self) -> None:
         """Raise TargetError unless all work."""
-        for service in self._hints.callers.keys() - set(self._services.names):
+        for service in self._description.callers.keys() - set(self._services.names):
             raise TargetError(f"callers: {service} is not running. Start it, or remove it there.")
         self.prepare()
         for name, reason in self.left_out.items():
@@ -76,7 +80,7 @@ class CallerWatch:
 
     def prepare(self) -> None:
         """Leave out those that an earlier fault has broken for good, so that the rest is tested."""
-        if not self._hints.callers:
+        if not self._description.callers:
             return
         since = LIVE.now() - RECENT_S
         if self._record_links():
@@ -94,8 +98,8 @@ class CallerWatch:
         links, traffic = self._links, self._traffic
         pairs = {
             (caller, callee)
-            for caller, hint in self._hints.callers.items()
-            for store in hint.requests
+            for caller, settings in self._description.callers.items()
+            for store in settings.requests
             for callee in self._services_of(store)
         }
         wanted = [link for link in links.server.proxies() if link_ends(link) in pairs]
@@ -141,14 +145,14 @@ class CallerWatch:
         return problems
 
     def _find_problems(self, name: str, since: float) -> list[str]:
-        services, hint = self._services, self._hint_of(name)
+        services, settings = self._services, self._settings_of(name)
         if (status := services.status(name)) != "running":
             exit = services.ended(name)
             last_words = f'; its last log line: "{services.last_line(exit)}"' if exit else ""
             return [f"{name} is {status}{last_words}"]
         if failure := self._health.failure_of(name):
             return [failure]
-        if hint.target and (failure := why_get_fails(services, name, *hint.target)):
+        if settings.target and (failure := why_get_fails(services, name, *settings.target)):
             return [failure]
         problems = list(self._find_missing_requests(name, since))
         if problems and self._traffic.has_gap:
@@ -160,7 +164,7 @@ class CallerWatch:
 
     def _find_missing_requests(self, name: str, since: float) -> Iterator[str]:
         log, caller = self._traffic.read(), self._traffic.node_of(name)
-        for store, kinds in self._hint_of(name).requests.items():
+        for store, kinds in self._settings_of(name).requests.items():
             callees = self._traffic.nodes_of(self._services_of(store))
             working = log.working_kinds(caller, callees, since=since)
             if not (missing := [kind for kind in kinds if kind not in working]):

@@ -21,9 +21,9 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.description import dollars
 from straybit.targets.compose.description.asking import FileReader
+from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.env_files import read_env_file
 from straybit.targets.compose.description.files import default_override, files_read
-from straybit.targets.compose.description.hints import FILES_KEY, KEY
 from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
 from straybit.targets.compose.description.logins import find_changed_logins
 from straybit.targets.compose.description.own_file import split_files
@@ -54,7 +54,7 @@ class Application(ContainerGroup):
     def __init__(self, engine: Engine, files: Sequence[str] = ()) -> None:
         compose_version()
         self.engine = engine
-        files, self.description = split_files(files)
+        files, self.description_file = split_files(files)
         self._given_files = [Path(file).resolve() for file in files]
         self._files_read = files_read(files)
         self._main_file = next(iter(self._files_read), None)
@@ -174,11 +174,11 @@ class Application(ContainerGroup):
         if self.model.get(KEY):
             self._refuse_single_dollars(self._find_variables_with_values)
         files = list(self._files_read)
-        if self.description is not None:
+        if self.description_file is not None:
             options = [f"--project-directory={project_dir}", f"--project-name={self.project}"]
             options += [f"--env-file={path}" for path in env_files]
-            self.model = self.description.add_to(self.model, options)
-            files.append(self.description.path)
+            self.model = self.description_file.add_to(self.model, options)
+            files.append(self.description_file.path)
         if self.model.get(KEY):
             self.model = {**self.model, FILES_KEY: list(map(str, files))}
             self._warn_of_changed_logins(files)

@@ -10,7 +10,7 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.targets.compose.containers.application import PROJECT, Application
 from straybit.targets.compose.containers.group import ContainerGroup
-from straybit.targets.compose.description.hints import FILES_KEY, KEY
+from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
 
 FindBreaches = Callable[[Mapping[str, Any], Collection[str]], Iterable[str]]

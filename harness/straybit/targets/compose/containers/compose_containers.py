@@ -44,7 +44,7 @@ class ComposeContainers(Containers):
     """The containers of a user's application, by name. Methods raise BackendError.
 
     `names` lists the containers under test. It excludes finished jobs.
-    `say` announces what the user has not asked for. `may_restart` is as in `Hints`.
+    `say` announces what the user has not asked for. `may_restart` is as in `Description`.
     Without `is_attached`, a container that replaces another bypasses the proxies.
     """
 

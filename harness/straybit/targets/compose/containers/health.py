@@ -41,16 +41,16 @@ class ContainerHealth:
     def _names(self) -> list[str]:
         """A node that is meant to be healthy counts even if it has exited before the first test."""
         services = self._services
-        names = dict.fromkeys([*self._first_names, *services.names, *services.hints.healthy])
+        names = dict.fromkeys([*self._first_names, *services.names, *services.description.healthy])
         return [name for name in names if self._counts(name)]
 
     def _counts(self, name: str) -> bool:
         """The `callers` have probes of their own, which come after those of the stores."""
         services = self._services
-        return name not in services.leaving and service_of(name) not in services.hints.callers
+        return name not in services.leaving and service_of(name) not in services.description.callers
 
     def _driver_of(self, name: str) -> Callable[[], str] | None:
-        has_own_command = service_of(name) in self._services.hints.healthy
+        has_own_command = service_of(name) in self._services.description.healthy
         return None if has_own_command else self._driver_probe(name)
 
     def absent(self) -> list[str]:
@@ -75,7 +75,7 @@ class ContainerHealth:
     def failure_of(self, name: str) -> str:
         """Return how the command of one container fails; "" if it passes, or if there is none."""
         services = self._services
-        if name not in services.names and service_of(name) not in services.hints.healthy:
+        if name not in services.names and service_of(name) not in services.description.healthy:
             return ""  # a job that has finished
         ask_driver = self._driver_of(name)
         if ask_driver and services.is_down_on_purpose(name):
@@ -98,7 +98,7 @@ class ContainerHealth:
         services = self._services
         config = services.details[name].config if name in services.names else Config()
         timeout_s = config.healthcheck.timeout_ns / 1e9 or HEALTH_TIMEOUT_S
-        if script := services.hints.healthy.get(service_of(name)):
+        if script := services.description.healthy.get(service_of(name)):
             # A short `timeout` was chosen for another command, which may do much less.
             return UserCommand("healthy", script, max(timeout_s, HEALTH_TIMEOUT_S))
         match config.healthcheck.test:

@@ -25,7 +25,7 @@ from straybit.backends.containers.containers import Containers
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.exec_stream import ExecStream
-from straybit.chaos.workload.stores.limits import Limit
+from straybit.chaos.workload.connections.limits import Limit
 
 READ_TIMEOUT_S = 1.0
 PROCESSES_PER_COMMAND = 6

@@ -31,7 +31,7 @@ from straybit.targets.compose.containers.proxies import ApplicationProxies
 from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.routes import NodeRoutes
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit_faults.flip import FlipIdError
 
 MAX_LINES_AFTER_EXIT = 200
@@ -53,7 +53,7 @@ class ComposeServices(ComposeContainers):
     def __init__(
         self,
         application: ContainerGroup,
-        hints: Hints,
+        description: Description,
         proxies: ApplicationProxies,
         say: Callable[[str], None],
         route: PortRoute,
@@ -69,10 +69,10 @@ class ComposeServices(ComposeContainers):
             say=say,
             may_restart=self.copy.model_with_profiles()["services"]
             if self.copy
-            else hints.may_restart,
+            else description.may_restart,
             is_attached=is_attached,
         )
-        self.hints = hints
+        self.description = description
         self.proxies = proxies
         self.baseline_states: dict[str, BaselineLines] = {}
         """The output of each container's `state` command after a baseline run."""
@@ -190,7 +190,7 @@ class ComposeServices(ComposeContainers):
     def complaints(self) -> Iterator[Complaint]:
         """Yield the errors logged since the last call, using each service's `notices` pattern."""
         for service, at, line in self.unread_logs.take(self.names):
-            detector = SERVICE_LOGS.with_pattern(self.hints.notices.get(service) or None)
+            detector = SERVICE_LOGS.with_pattern(self.description.notices.get(service) or None)
             if complaint := detector.detect(line, service, at=at):
                 yield complaint
 
@@ -198,15 +198,15 @@ class ComposeServices(ComposeContainers):
 
     def reset(self) -> None:
         """Run the commands that prepare a run of the test."""
-        for name, command in self.by_container(self.hints.reset).items():
+        for name, command in self.by_container(self.description.reset).items():
             self.shell(name, command, key="reset")
 
     def print_state(self) -> dict[str, str]:
         """Return the output of each `state` command, by container."""
-        return {name: self._print_state(name) for name in self.by_container(self.hints.state)}
+        return {name: self._print_state(name) for name in self.by_container(self.description.state)}
 
     def _print_state(self, name: str) -> str:
-        return without_workload(self.shell(name, self.hints.state[service_of(name)]))
+        return without_workload(self.shell(name, self.description.state[service_of(name)]))
 
     def by_container(self, commands: Mapping[str, str]) -> dict[str, str]:
         """Return the command of each container. The first has the name of its service."""
@@ -222,7 +222,7 @@ class ComposeServices(ComposeContainers):
 
         Raises TargetError if the two outputs are inconsistent.
         """
-        is_reset = bool(self.hints.reset)
+        is_reset = bool(self.description.reset)
         self.baseline_states = {
             name: BaselineLines(before[name], after[name], is_reset=is_reset) for name in after
         }

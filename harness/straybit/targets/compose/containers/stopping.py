@@ -39,7 +39,7 @@ class StopRefusal:
 
 @dataclass(frozen=True)
 class StopRules:
-    """Decides by the `effects` of each container. `may_restart` is as in `Hints`."""
+    """Decides by the `effects` of each container. `may_restart` is as in `Description`."""
 
     effects: Mapping[str, StopEffects]
     may_restart: Collection[str] = ()

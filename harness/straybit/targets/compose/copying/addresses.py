@@ -43,7 +43,7 @@ def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[Non
     A description that works in place expects its ports, and gets them unless the original runs.
     """
     of_compose = {"COMPOSE_FILE": str(copy.file), "COMPOSE_PROJECT_NAME": copy.project}
-    takes_ports = not (services.hints.copy or copy.original.summaries(*STARTED))
+    takes_ports = not (services.description.copy or copy.original.summaries(*STARTED))
     with (
         _setting(of_compose | copy_addresses(services)),
         _on_original_ports(services) if takes_ports else nullcontext(),

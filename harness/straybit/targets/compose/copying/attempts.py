@@ -21,7 +21,7 @@ from straybit.targets.compose.copying.project import Concessions, CopyProject
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.settling import Settling
 from straybit.targets.compose.copying.ways_out import with_borrowers
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.private_disks import PrivateDisks
 from straybit.targets.compose.errors import StartError
 from straybit.waiting import waiting_for
@@ -63,14 +63,20 @@ class CopyStarter:
             self._said.add(line)
             self.say(line)
 
-    def start(self, hints: Hints, guardian: Guardian, *, on_private_disks: bool) -> CopyProject:
+    def start(
+        self, description: Description, guardian: Guardian, *, on_private_disks: bool
+    ) -> CopyProject:
         """Return a copy that runs. The caller must close it."""
-        if hints.may_call != self._may_call:  # a service may fail only without those hosts
-            self._begin(may_call=hints.may_call)
+        if description.may_call != self._may_call:  # a service may fail only without those hosts
+            self._begin(may_call=description.may_call)
         while True:
-            self._require_described(hints)
+            self._require_described(description)
             project = CopyProject(
-                self.seed, hints, guardian, concessions=self._concessions, is_sealed=self.is_sealed
+                self.seed,
+                description,
+                guardian,
+                concessions=self._concessions,
+                is_sealed=self.is_sealed,
             )
             with clean_up_on_error(project.close), waiting_for("the copy to start"):
                 project.create()
@@ -78,7 +84,7 @@ class CopyStarter:
                     project.cover_volumes()
                 if isinstance(project.private_disks, PrivateDisks):
                     self._say_once(PRIVILEGES)
-                if self._try(project, hints):
+                if self._try(project, description):
                     project.application.find_gaps = partial(self._describe_gaps, project)
                     project.application.risks = list(self._describe_pid_files())
                     for line in self._describe_gaps(project):
@@ -86,16 +92,18 @@ class CopyStarter:
                     return project
             project.remove()
 
-    def _require_described(self, hints: Hints) -> None:
+    def _require_described(self, description: Description) -> None:
         left_out = self._concessions.left_out
         wanted = self._original.wanted
-        needed = wanted if all(name in left_out for name in wanted) else hints.described_services
+        needed = (
+            wanted if all(name in left_out for name in wanted) else description.described_services
+        )
         for name in sorted(left_out.keys() & set(needed)):
             raise TargetError(f"A copy cannot have {name}: {left_out[name]}. {IN_PLACE}")
 
     # -- one attempt -------------------------------------------------------------------------------
 
-    def _try(self, project: CopyProject, hints: Hints) -> bool:
+    def _try(self, project: CopyProject, description: Description) -> bool:
         """Return whether it works. If not, choose the concessions for the next attempt."""
         with_pid_files = {one.service for one in self._pid_files} - self._original.stores.keys()
         settling = Settling(
@@ -106,7 +114,7 @@ class CopyStarter:
             return True
         explanations = project.application.explain_failures(*(one.id for one in failed.values()))
         blocked = project.blocked_hosts()
-        concessions = self._concede(failed, blocked, project, needed=hints.described_services)
+        concessions = self._concede(failed, blocked, project, needed=description.described_services)
         if concessions is None:
             lines = [f"docker compose up failed: {settling.error}"] if settling.error else []
             lines += [*explanations, *self._advise(blocked)]

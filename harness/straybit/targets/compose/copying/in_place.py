@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.disks.scope import replica_sets
@@ -12,7 +12,7 @@ from straybit.targets.compose.disks.scope import replica_sets
 
 def needs_copy(
     model: Model,
-    hints: Hints,
+    description: Description,
     *,
     stores: Collection[str],
     earlier_volumes: Collection[str],
@@ -27,19 +27,24 @@ def needs_copy(
     lenders = (one for service in services.values() for one in service.get("volumes_from") or ())
     if any(one.startswith("container:") and not one.endswith(":ro") for one in lenders):
         return False
-    if hints.copy_mounts:
+    if description.copy_mounts:
         return True
-    nodes = set(stores).union(*replica_sets(hints), *hints.groups.values()) & services.keys()
+    nodes = (
+        set(stores).union(*replica_sets(description), *description.groups.values())
+        & services.keys()
+    )
     with_folders = [name for name in nodes if _writes_to_folder(services[name])]
     if is_draft:
         return bool(with_folders)
-    if not (hints.describes_cluster or hints.has_store):
+    if not (description.describes_cluster or description.has_store):
         return False
     keys = {mount.get("source") for name in nodes for mount in _volumes_of(services[name])}
     volumes = [model["volumes"][key] for key in keys if key]
     if any(_outlasts_run(volume, earlier_volumes) for volume in volumes):
         return False
-    return any(name in hints.add_volumes or _volumes_of(services[name]) for name in with_folders)
+    return any(
+        name in description.add_volumes or _volumes_of(services[name]) for name in with_folders
+    )
 
 
 def _writes_to_folder(service: Model) -> bool:

@@ -42,7 +42,7 @@ from straybit.targets.compose.copying.model import (
 from straybit.targets.compose.copying.mounts import Source, is_in_memory
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.separation import Belongings
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.reach import parse_hosts
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.private_disks import PrivateDisks, needs_of
@@ -72,7 +72,7 @@ class CopyProject:
     def __init__(
         self,
         seed: Seed,
-        hints: Hints,
+        description: Description,
         guardian: Guardian,
         *,
         concessions: Concessions,
@@ -81,7 +81,7 @@ class CopyProject:
         self._seed = seed
         self._original = original = seed.original
         self._engine = original.application.engine
-        self._hints = hints
+        self._description = description
         self._guardian = guardian
         self._concessions = concessions
         self.has_data = seed.has_data and not concessions.why_empty
@@ -143,7 +143,7 @@ class CopyProject:
         self._note_anonymous_volumes()
         for container in containers.values():
             self.application.require_separation(container.id)
-        filling.fill_containers(containers, self._hints.add_volumes)
+        filling.fill_containers(containers, self._description.add_volumes)
         filling.grant_access(containers, self._volumes)
 
     def cover_volumes(self) -> None:
@@ -193,7 +193,7 @@ class CopyProject:
         addresses: dict[str, str] = {}
         for service in self._services.values():
             addresses |= extra_hosts_of(service)
-        self.gate.allow(parse_hosts(self._hints.may_call), addresses)
+        self.gate.allow(parse_hosts(self._description.may_call), addresses)
         return seal
 
     def _depends_on_addresses(self) -> bool:
@@ -272,7 +272,7 @@ class CopyProject:
             container_names=[container.name for container in replicas],
             environment=replicas[0].config.environment if replicas else {},
             defaults=store.offline if store else {},
-            added_volumes=self._hints.add_volumes.get(service, ()),
+            added_volumes=self._description.add_volumes.get(service, ()),
         )
 
     def created_volumes(self) -> CreatedVolumes:
@@ -281,7 +281,7 @@ class CopyProject:
         for part in self._seed.plan.parts.values():
             if part.is_file or any(use.key or use.container for use in part.uses):
                 continue
-            is_listed = part.is_among(self._hints.copy_mounts)
+            is_listed = part.is_among(self._description.copy_mounts)
             (with_data if is_listed else others).add(self._volumes[part.key])
         names = frozenset([*self._volumes.values(), *self._anonymous])
         return CreatedVolumes(

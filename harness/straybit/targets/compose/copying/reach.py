@@ -12,44 +12,48 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.copying.addresses import address_variables
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.reach import describe_reach
 
 F = TypeVar("F")
 
 
-def lacks_seal(hints: Hints) -> bool:
+def lacks_seal(description: Description) -> bool:
     """Return whether a `Disaster` needs another copy than the other tests have, if any."""
-    return bool(hints.backups and (hints.may_call or not hints.copy))
+    return bool(description.backups and (description.may_call or not description.copy))
 
 
-def sealed(application: Application, hints: Hints, function: F | None) -> tuple[Hints, F | None]:
-    """Return the hints for a copy that reaches nothing, and any function for its traffic."""
+def sealed(
+    application: Application, description: Description, function: F | None
+) -> tuple[Description, F | None]:
+    """Return the description for a copy that reaches nothing, and any function for its traffic."""
     announce("A Disaster runs on a copy of the application, which reaches no outside host.")
-    hints = msgspec.structs.replace(hints, may_call=())
-    is_meant_for_original = not hints.copy and (function or _bypasses_copy(application, hints))
+    description = msgspec.structs.replace(description, may_call=())
+    is_meant_for_original = not description.copy and (
+        function or _bypasses_copy(application, description)
+    )
     if is_meant_for_original and application.summaries(*STARTED):
         announce("Leaving out `traffic`, which would reach your own containers.")
-        return msgspec.structs.replace(hints, traffic=""), None
-    return hints, function
+        return msgspec.structs.replace(description, traffic=""), None
+    return description, function
 
 
-def _bypasses_copy(application: Application, hints: Hints) -> bool:
-    command = hints.traffic
+def _bypasses_copy(application: Application, description: Description) -> bool:
+    command = description.traffic
     if not (command and isinstance(command, str)):
         return False
     return address_variables(application.model).keys().isdisjoint(re.findall(r"\w+", command))
 
 
-def check_reach(application: Application, hints: Hints, *, has_function: bool) -> None:
+def check_reach(application: Application, description: Description, *, has_function: bool) -> None:
     """Warn of `may_call`. Raise TargetError for traffic that would go to the original."""
-    if not hints.copy:
-        if hints.may_call:
+    if not description.copy:
+        if description.may_call:
             announce("`may_call` has no effect without `copy: true`.")
         return
-    if hints.may_call:
-        announce(describe_reach(hints.may_call))
-    if has_function or not _bypasses_copy(application, hints):
+    if description.may_call:
+        announce(describe_reach(description.may_call))
+    if has_function or not _bypasses_copy(application, description):
         return
     advice = "Run it in a service, as in `traffic: {SERVICE: COMMAND}`."
     if variables := [f"$${name}" for name in address_variables(application.model)]:

@@ -24,7 +24,7 @@ from straybit.targets.compose.copying.mounts import MountPlan, Part, Source, lis
 from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.sources import existing_volumes, open_sources
 from straybit.targets.compose.copying.ways_out import find_ways_out, with_borrowers
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit.waiting import waiting_for
@@ -64,7 +64,7 @@ class Seed:
         original: Original,
         image: str,
         *,
-        hints: Hints,
+        description: Description,
         is_sealed: bool,
         say: Callable[[str], None],
         owner: str,
@@ -84,7 +84,7 @@ class Seed:
         """Why it lacks the data, if it does."""
         self.removal: list[FolderRemoval | Removal] = []
         self._owner = owner
-        self._hints = hints
+        self._description = description
         self._is_sealed = is_sealed
         self._say = say
         self._cleanup = ExitStack()
@@ -183,7 +183,7 @@ class Seed:
         )
         measured = agent.ask(request, PartSize)
         is_volume = part.source.is_volume and bool(writers)
-        is_data = measured.has_marker or is_volume or part.is_among(self._hints.copy_mounts)
+        is_data = measured.has_marker or is_volume or part.is_among(self._description.copy_mounts)
         return SeededPart(part=part, name=name, size=measured.size, is_data=is_data)
 
     def _choose(self, parts: list[SeededPart], agent: AgentProcess) -> None:
@@ -258,10 +258,10 @@ class Seed:
         for name, layer in self.layers.items():
             readings[f"the container of {name}"] = partial(_update_layer, name, layer)
 
-        timeout_s = REST_BEFORE_PAUSE_S if self._hints.may_pause else REST_TIMEOUT_S
+        timeout_s = REST_BEFORE_PAUSE_S if self._description.may_pause else REST_TIMEOUT_S
         with waiting_for("a moment in which the application writes nothing", timeout_s):
             changes = await_rest(readings, timeout_s)
-        if changes and self._hints.may_pause and self.original.running:
+        if changes and self._description.may_pause and self.original.running:
             self._say("Pausing your containers for the last pass, because they never rest.")
             with self._pausing():
                 changes = await_rest(readings, timeout_s)

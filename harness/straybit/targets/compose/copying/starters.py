@@ -18,7 +18,7 @@ from straybit.targets.compose.copying.handover import Handover, SeedKeeper
 from straybit.targets.compose.copying.measuring import measure_footprint
 from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.seed import TRANSFER_TIMEOUT_S, Seed
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.disks.private_disks import refuse_left_disks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
@@ -39,7 +39,7 @@ class CopyStarters:
     def get(
         self,
         application: Application,
-        hints: Hints,
+        description: Description,
         say: Callable[[str], None],
         *,
         is_sealed: bool = True,
@@ -56,12 +56,12 @@ class CopyStarters:
         else:
             owner = self.keeper.owner if self.keeper else this_owner()
             original = _read_original(application.on_engine(engine), say)
-            seed = _take_seed(original, hints, say, is_sealed=is_sealed, owner=owner)
+            seed = _take_seed(original, description, say, is_sealed=is_sealed, owner=owner)
             self._cleanup.callback(seed.close)
             self._starters[key] = CopyStarter(seed, say, is_sealed=is_sealed)
         return self._starters[key]
 
-    def share(self, copy: ApplicationCopy, hints: Hints, *, private_bytes: int) -> None:
+    def share(self, copy: ApplicationCopy, description: Description, *, private_bytes: int) -> None:
         """Give the seed of a copy that works to the keeper, unless that has one.
 
         `private_bytes` is the size of its private disks. Raises EngineError.
@@ -71,7 +71,7 @@ class CopyStarters:
         key = _key_of(copy.original, is_sealed=True)
         starter = self._starters[key]
         seed = starter.seed
-        may_call = bool(hints.may_call)
+        may_call = bool(description.may_call)
         footprint = measure_footprint(
             copy, seed.image, disk=seed.size + private_bytes, calls_outside=may_call
         )
@@ -126,11 +126,16 @@ def _read_original(application: Application, say: Callable[[str], None]) -> Orig
 
 
 def _take_seed(
-    original: Original, hints: Hints, say: Callable[[str], None], *, is_sealed: bool, owner: str
+    original: Original,
+    description: Description,
+    say: Callable[[str], None],
+    *,
+    is_sealed: bool,
+    owner: str,
 ) -> Seed:
     application = original.application
     image = proxy_image(application.engine, say)
-    seed = Seed(original, image, hints=hints, is_sealed=is_sealed, say=say, owner=owner)
+    seed = Seed(original, image, description=description, is_sealed=is_sealed, say=say, owner=owner)
     lacks_folder = any(not source.is_volume for source in seed.missing)
     if lacks_folder and (warning := explain_missing_mounts(application.model, image)):
         say(warning)

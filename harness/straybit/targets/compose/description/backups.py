@@ -15,7 +15,7 @@ Commands = str | dict[str, str]
 """One for the store's leader, or one for each of some services and groups, in their order."""
 
 
-class BackupHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class BackupSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The commands that back up one store, and restore it. Their services may have a profile.
 
     `restore_files` runs while the nodes are stopped, and `restore` once they have started.
@@ -28,7 +28,7 @@ class BackupHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     folder: str | tuple[str, ...] = ()
 
     def __repr__(self) -> str:
-        return f"BackupHint(folder={self.folder})"  # a traceback must show no password
+        return f"BackupSettings(folder={self.folder})"  # a traceback must show no password
 
     @property
     def folders(self) -> list[str]:
@@ -61,20 +61,20 @@ def _by_service(
 
 
 def find_mistakes(
-    backups: Mapping[str, BackupHint], names: Collection[str]
+    backups: Mapping[str, BackupSettings], names: Collection[str]
 ) -> Iterator[DescriptionError]:
     """Yield an error for each entry that cannot work. `names` are the services and groups."""
-    for name, hint in backups.items():
+    for name, settings in backups.items():
         path = ["backups", name]
-        for problem in _find_problems(name, hint, list(names)):
+        for problem in _find_problems(name, settings, list(names)):
             yield DescriptionError(f"{dotted(path)}{problem}", path)
 
 
-def _find_problems(name: str, hint: BackupHint, names: list[str]) -> Iterator[str]:
+def _find_problems(name: str, settings: BackupSettings, names: list[str]) -> Iterator[str]:
     if name not in names:
         suggestion = suggest_alternatives(name, names, "there are")
         yield f": there is no store, group or service {shown(name)!r}; {suggestion}"
-    commands = hint.commands(name, {})
+    commands = settings.commands(name, {})
     if not commands["backup"]:
         yield " needs a command in `backup`."
     if not (commands["restore"] or commands["restore_files"]):
@@ -82,5 +82,5 @@ def _find_problems(name: str, hint: BackupHint, names: list[str]) -> Iterator[st
             " needs `restore`, which loads a backup into a new, empty server, "
             "or `restore_files`, which fills the volume of a stopped one."
         )
-    if not all(path.startswith("/") and ".." not in path.split("/") for path in hint.folders):
+    if not all(path.startswith("/") and ".." not in path.split("/") for path in settings.folders):
         yield ".folder needs the whole path of a folder in a container, such as /backups."

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from straybit.stores.settings import SECRETS
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 
 BLANK_COMMAND = "COMMAND"
 BLANK_KEYS = ("KEY", "SECRET")
@@ -16,7 +16,7 @@ BLANK_SECRETS = {name: name.upper() for name in SECRETS}
 """What `straybit init` leaves for the user to replace."""
 
 
-def find_blanks(as_written: Hints) -> Iterator[tuple[str, str]]:
+def find_blanks(as_written: Description) -> Iterator[tuple[str, str]]:
     """Yield the service, group or store of each blank, and a line about it."""
     if as_written.traffic == BLANK_COMMAND:
         yield "", f"`traffic` is still {BLANK_COMMAND}; replace that word"
@@ -31,7 +31,7 @@ def find_blanks(as_written: Hints) -> Iterator[tuple[str, str]]:
             yield name, f"stores.{name} has `skip: true`; make the store work, and remove that line"
 
 
-def find_untested(as_written: Hints, groups: Mapping[str, Collection[str]]) -> dict[str, str]:
+def find_untested(as_written: Description, groups: Mapping[str, Collection[str]]) -> dict[str, str]:
     """Return the line about the first blank of each service."""
     untested: dict[str, str] = {}
     for name, line in find_blanks(as_written):
@@ -40,26 +40,26 @@ def find_untested(as_written: Hints, groups: Mapping[str, Collection[str]]) -> d
     return untested
 
 
-def without_services(hints: Hints, services: Collection[str]) -> Hints:
+def without_services(description: Description, services: Collection[str]) -> Description:
     """Return a description in which these services have no commands, driver or S3."""
-    by_key: dict[str, Mapping[str, Any]] = {**hints.commands, "s3": hints.s3}
+    by_key: dict[str, Mapping[str, Any]] = {**description.commands, "s3": description.s3}
     changes = {
         key: {service: value for service, value in values.items() if service not in services}
         for key, values in by_key.items()
         if values
     }
     stores = {
-        name: one for name, one in hints.stores.items() if set(one.nodes).isdisjoint(services)
+        name: one for name, one in description.stores.items() if set(one.nodes).isdisjoint(services)
     }
     callers = {
         name: caller
-        for name, caller in hints.callers.items()
+        for name, caller in description.callers.items()
         if name not in services and caller.requests.keys() <= stores.keys()
     }
-    return replace(hints, stores=stores, callers=callers, **changes)
+    return replace(description, stores=stores, callers=callers, **changes)
 
 
-def is_worth_starting(rest: Hints) -> bool:
+def is_worth_starting(rest: Description) -> bool:
     """Return whether such a description can still show damage."""
     has_pairs = bool(rest.write) == bool(rest.read) and bool(rest.put) == bool(rest.get)
     return has_pairs and rest.traffic != BLANK_COMMAND and (rest.has_store or bool(rest.state))

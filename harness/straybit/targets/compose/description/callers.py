@@ -22,7 +22,7 @@ KINDS = ("read", "write", "publish", "fetch", "acknowledge", SUBSCRIBE, OTHER, A
 _TARGET = re.compile(r":?(?P<port>[1-9]\d{0,4})(?P<path>/[!-~]*)?")
 
 
-class CallerHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A service of the application. It works while each store answers its kinds of `requests`.
 
     Its `healthy` or `healthcheck` may cause these, or a `get` of a port and a path: `8000/health`.
@@ -43,7 +43,7 @@ class CallerHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def find_mistakes(
-    callers: Mapping[str, CallerHint], stores: Collection[str]
+    callers: Mapping[str, CallerSettings], stores: Collection[str]
 ) -> Iterator[DescriptionError]:
     """Yield an error for each caller that could not be checked."""
     for name, caller in callers.items():
@@ -52,7 +52,7 @@ def find_mistakes(
             yield DescriptionError(f"{dotted(path)}{problem}", path)
 
 
-def _find_problems(caller: CallerHint, stores: list[str]) -> Iterator[str]:
+def _find_problems(caller: CallerSettings, stores: list[str]) -> Iterator[str]:
     if caller.get and caller.target is None:
         yield ".get needs a port in its container and a path, as in `get: 8000/health`."
     if not (caller.requests and all(caller.requests.values())):

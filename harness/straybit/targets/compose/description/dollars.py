@@ -18,7 +18,7 @@ from tempfile import TemporaryFile
 
 from straybit.backends.containers.engine import EngineError
 from straybit.targets.compose.description.asking import FileReader
-from straybit.targets.compose.description.hints import KEY, Hints
+from straybit.targets.compose.description.description import KEY, Description
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import refuse
 
@@ -87,11 +87,11 @@ def find_variables_with_values(ask: FileReader) -> list[str]:
 
 
 def _commands_in(source: Model) -> Iterator[tuple[str, str, str]]:
-    """Yield the key, owner and text of each command. `hints_in` refuses all other forms."""
+    """Yield the key, owner and text of each command. `description_in` refuses all other forms."""
     description = source.get(KEY)
     if not isinstance(description, dict):
         return
-    for key in Hints().commands:
+    for key in Description().commands:
         value = description.get(key)
         by_owner = value if isinstance(value, dict) else {"": value}
         for owner, command in by_owner.items():

@@ -9,8 +9,8 @@ import re
 from collections.abc import Iterator
 
 from straybit.stores.settings import TEXTS
+from straybit.targets.compose.description.description import KEY
 from straybit.targets.compose.description.errors import shown
-from straybit.targets.compose.description.hints import KEY
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.source import Scalar, Source
 
@@ -41,7 +41,7 @@ def find_changed_logins(model: Model, source: Source) -> Iterator[str]:
 
 
 def _entries_with_logins(model: Model) -> Iterator[tuple[str, str, Model]]:
-    """Yield the section, name and settings of each. `hints_in` refuses all other forms."""
+    """Yield the section, name and settings of each. `description_in` refuses all other forms."""
     description = model.get(KEY)
     for section in _SETTINGS if isinstance(description, dict) else ():
         entries = model[KEY].get(section)

@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 from straybit.chaos.errors import TargetError
-from straybit.targets.compose.description.hints import KEY, Hints
+from straybit.targets.compose.description.description import KEY, Description
 
 _PROGRAM = re.compile(r"[\w./+-]+")
 _SHELL_OPERATOR = re.compile(r"[|&;()]+")
@@ -23,7 +23,7 @@ def refuse(mistakes: Sequence[str]) -> None:
         raise TargetError("\n- ".join([f"{KEY} has {len(mistakes)} mistakes:", *mistakes]))
 
 
-def find_conflicts(as_written: Hints) -> Iterator[str]:
+def find_conflicts(as_written: Description) -> Iterator[str]:
     """Yield a line for each service that gets different values of one key from its groups."""
     for key, values in {**as_written.commands, "notices": as_written.notices}.items():
         for service, groups in _groups_by_service(values, as_written).items():
@@ -34,10 +34,10 @@ def find_conflicts(as_written: Hints) -> Iterator[str]:
                 )
 
 
-def _groups_by_service(values: Mapping[str, str], hints: Hints) -> dict[str, list[str]]:
+def _groups_by_service(values: Mapping[str, str], description: Description) -> dict[str, list[str]]:
     by_service = defaultdict(list)
     for group in values:
-        for service in hints.groups.get(group, ()):
+        for service in description.groups.get(group, ()):
             by_service[service].append(group)
     return by_service
 

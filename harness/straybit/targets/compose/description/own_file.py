@@ -15,13 +15,13 @@ from pathlib import Path
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
 from straybit.targets.compose.description.asking import FileReader
+from straybit.targets.compose.description.description import FOR_KEY, KEY
 from straybit.targets.compose.description.dollars import (
     find_variables_with_values,
     refuse_single_dollars,
 )
 from straybit.targets.compose.description.errors import shown
 from straybit.targets.compose.description.files import may_have_key
-from straybit.targets.compose.description.hints import FOR_KEY, KEY
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.unusable import misspelling_of
 

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from difflib import get_close_matches
 from pathlib import Path
 
+from straybit.targets.compose.description.description import FOR_KEY, KEY, Description
 from straybit.targets.compose.description.files import encoding_of, read_without_comments
-from straybit.targets.compose.description.hints import FOR_KEY, KEY, Hints
 from straybit.targets.compose.description.links import Model
 
 MIN_SIMILARITY = 0.85
@@ -86,7 +86,7 @@ def _find_wrong_line(text: str, reason: str) -> str:
         key, colon, _ = line.partition(":")
         if key[:1] == " " and key.strip() in (KEY, FOR_KEY) and _YAML_ERROR.search(reason):
             return f"line {number} has an indented `{key.strip()}`. Move it to the top level."
-        if colon and key in Hints.__struct_fields__ and re.search(rf"\b{key}\b", reason):
+        if colon and key in Description.__struct_fields__ and re.search(rf"\b{key}\b", reason):
             return f"line {number} has `{key}` at the top level. Indent it under {KEY}."
     return ""
 

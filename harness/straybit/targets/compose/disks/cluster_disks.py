@@ -162,7 +162,7 @@ class ClusterDisks(ABC):
         """Return which folder of the user's these depend on, for lack of a copy; or ""."""
         scope = self.finder.current()
         for one in scope.foreign_data(*damaged):
-            listed = self._services.hints.copy_mounts.get(service_of(one.container), ())
+            listed = self._services.description.copy_mounts.get(service_of(one.container), ())
             if one.point in listed:
                 return (
                     f"{one.container} runs on your own folder at {one.point}, which straybit never "
@@ -176,7 +176,7 @@ class ClusterDisks(ABC):
         services = self._services
         needed = self.finder.current().dependencies.of(damaged)
         for name in services.names:
-            listed = services.hints.add_volumes.get(service_of(name), ())
+            listed = services.description.add_volumes.get(service_of(name), ())
             missing = volumes.unmounted(listed, services.details[name])
             if missing and service_of(name) in needed:
                 return (

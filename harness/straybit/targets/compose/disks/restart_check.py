@@ -15,11 +15,11 @@ from straybit.chaos.errors import EarlyLossError, InvalidTrial
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import seed
 from straybit.chaos.workload.once.workload import WriteOnce
 from straybit.chaos.workload.protocol import NotReadyError
-from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.values import digits_of
 from straybit.targets.announce import announce
 

@@ -31,14 +31,14 @@ class RestoredDisks(ClusterDisks):
     def may_keep_data(self) -> bool:
         """See ClusterDisks."""
         services = self._services
-        if not self.are_temporary or services.hints.may_damage:
+        if not self.are_temporary or services.description.may_damage:
             return True
         return bool(self._mounts_of_users_files(services.names))
 
     def outlives_run(self, *names: str) -> bool:
         """See ClusterDisks."""
         services, created = self._services, self.created
-        if services.hints.may_damage:
+        if services.description.may_damage:
             return True
         try:
             self.finder.forget()
@@ -55,7 +55,9 @@ class RestoredDisks(ClusterDisks):
     def missing_permission(self) -> str:
         """See ClusterDisks."""
         return volumes.describe_missing_permission(
-            self.nodes(), created=self.created.names, may_restore=self._services.hints.may_restore
+            self.nodes(),
+            created=self.created.names,
+            may_restore=self._services.description.may_restore,
         )
 
     # -- before the first fault of a disk ----------------------------------------------------------

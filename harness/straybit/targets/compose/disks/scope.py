@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from straybit.backends.containers.containers import service_of
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.volumes import ForeignMount
 from straybit_faults.disk.protocol import NodeMounts
 
@@ -87,10 +87,10 @@ class RestoreScope:
         return {name: mounts for name, mounts in self.mounts.items() if not self.why_not(name)}
 
 
-def replica_sets(hints: Hints) -> Iterator[Collection[str]]:
+def replica_sets(description: Description) -> Iterator[Collection[str]]:
     """Yield the services whose data is read by the same driver or command."""
-    yield from (store.nodes for store in hints.stores.values())
-    for commands in (hints.read, hints.get, hints.state):
+    yield from (store.nodes for store in description.stores.values())
+    for commands in (description.read, description.get, description.state):
         for command in set(commands.values()):
             yield [service for service, own in commands.items() if own == command]
 

@@ -111,7 +111,7 @@ class ScopeFinder:
         """A peer may write to its own folder only after a failover."""
         places = {
             (peer, one.point)
-            for peers in replica_sets(self._services.hints)
+            for peers in replica_sets(self._services.description)
             for one in with_data
             if service_of(one.container) in peers
             for peer in peers
@@ -147,23 +147,23 @@ class ScopeFinder:
         self, containers: _Containers, *, ignored: Collection[str]
     ) -> Dependencies:
         """Sharing one of the `ignored` volumes makes no peers."""
-        hints = self._services.hints
+        description = self._services.description
         sharers = defaultdict(set)
         for name, container in containers.items():
             for volume in volumes_in(mounts_of(container)).difference(ignored):
                 sharers[volume].add(service_of(name))
         known = map(service_of, filter(self._services.known_store, containers))
         return Dependencies(
-            [*replica_sets(hints), *hints.groups.values(), *sharers.values()],
+            [*replica_sets(description), *description.groups.values(), *sharers.values()],
             self.calls(),
-            stores=set(known).union(hints.s3, *replica_sets(hints)),
+            stores=set(known).union(description.s3, *replica_sets(description)),
             images={service_of(name): container.image for name, container in containers.items()},
         )
 
     def _find_refusals(self, with_volumes: Collection[str]) -> Iterator[tuple[str, str]]:
         services = self._services
-        need_volumes = set(services.hints.driven)
-        for replicas in replica_sets(services.hints):
+        need_volumes = set(services.description.driven)
+        for replicas in replica_sets(services.description):
             if any(service_of(name) in replicas for name in with_volumes):
                 need_volumes.update(replicas)
         for name in services.names:

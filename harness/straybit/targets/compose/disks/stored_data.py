@@ -12,13 +12,13 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.rot import ReadResult, RotRead
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
+from straybit.chaos.workload.connections.broker import ChecksumError
+from straybit.chaos.workload.connections.s3_errors import require_success
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import seed
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.s3_clients import S3Route
-from straybit.chaos.workload.stores.broker import ChecksumError
-from straybit.chaos.workload.stores.s3_errors import require_success
 from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import PADDING_BYTES, body_of, text_of, value_of
 from straybit.targets.compose.containers.services import ComposeServices
@@ -197,7 +197,7 @@ def _compare_object(route: S3Route, bucket: str, key: str, body: bytes, _: bytes
 def state_readers(services: ComposeServices, value: bytes) -> Iterator[DataReader]:
     """Yield a reader for each node whose `state` prints a value."""
     for node in services.baseline_states:
-        print_state = partial(services.shell, node, services.hints.state[service_of(node)])
+        print_state = partial(services.shell, node, services.description.state[service_of(node)])
         try:
             before = print_state().encode()
         except BackendError:

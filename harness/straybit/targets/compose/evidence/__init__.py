@@ -1,1 +1,1 @@
-"""What trials learn from the nodes: their logs, their state, their data and their messages."""
+"""What trials learn from the nodes: their logs, their state and their messages."""

@@ -79,7 +79,7 @@ def _path_of(services: ComposeServices, name: str) -> Path:
     container = services.inspect(name)
     volumes = sorted(container.volumes)
     places = [_identify_volume(services, volume) for volume in volumes] or [container.id]
-    key = _digest("\n".join([name, services.hints.state[service_of(name)], *places]))
+    key = _digest("\n".join([name, services.description.state[service_of(name)], *places]))
     return Path(gettempdir(), f"straybit-{os.getuid()}-damage-{key}.json")
 
 

@@ -24,9 +24,9 @@ class LogNotices:
         self._services = services
         self._checks = {
             name: SERVICE_LOGS.with_pattern(pattern)
-            for name, pattern in services.hints.checks.items()
+            for name, pattern in services.description.checks.items()
         }
-        self._ignores_complaints = bool(self._checks) or services.hints.only_checks
+        self._ignores_complaints = bool(self._checks) or services.description.only_checks
         self._baseline = KnownComplaints()
 
     def learn(self, *, is_last_run: bool) -> None:
@@ -60,7 +60,7 @@ class LogNotices:
             for check, detector in self._checks.items():
                 if rejection := detector.detect(line, service, at=at):
                     rejections.append(_as_notice(rejection, check, is_single=True))
-            pattern = self._services.hints.notices.get(service) or None
+            pattern = self._services.description.notices.get(service) or None
             if self._ignores_complaints and pattern is None:
                 continue
             if complaint := SERVICE_LOGS.with_pattern(pattern).detect(line, service, at=at):

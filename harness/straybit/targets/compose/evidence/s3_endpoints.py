@@ -11,7 +11,7 @@ from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
 from straybit.stores.references import UnresolvedError, resolve
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import KEY, S3Hint
+from straybit.targets.compose.description.description import KEY, S3Settings
 from straybit.targets.compose.description.links import published_ports
 from straybit.targets.compose.network.traffic import TEST, link_name
 from straybit_faults.proxy.address import format_address
@@ -19,30 +19,32 @@ from straybit_faults.proxy.address import format_address
 
 def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
     """Yield the endpoint of each such service. Raises TargetError and BackendError."""
-    if services.hints.s3 and not isinstance(services.proxies, Attachment):
+    if services.description.s3 and not isinstance(services.proxies, Attachment):
         raise TargetError(
             f"`s3` in {KEY} needs proxies that are attached to the containers, "
             "and straybit cannot attach on this engine. See `straybit doctor`."
         )
-    for service, hint in services.hints.s3.items():
-        yield endpoint_of(services, service, hint)
+    for service, settings in services.description.s3.items():
+        yield endpoint_of(services, service, settings)
 
 
-def endpoint_of(services: ComposeServices, service: str, hint: S3Hint) -> S3Endpoint:
+def endpoint_of(services: ComposeServices, service: str, settings: S3Settings) -> S3Endpoint:
     """Return the endpoint of one service. Raises TargetError and BackendError."""
     ports = published_ports(services.application.model["services"][service])
-    port = _choose_port(service, hint, list(dict.fromkeys(ports or _exposed(services, service))))
+    port = _choose_port(
+        service, settings, list(dict.fromkeys(ports or _exposed(services, service)))
+    )
     is_published = port in ports or service not in services.names  # then that says what is wrong
     address = (services.published if is_published else services.routes.lasting)(service, port)
     is_main_port = not ports or port == ports[0]
-    scheme = "https" if hint.https else "http"
+    scheme = "https" if settings.https else "http"
     return S3Endpoint(
         service=service,
         link=link_name(TEST, service, None if is_main_port else port),
         url=f"{scheme}://{format_address(*address)}",
-        keys=None if hint.anonymous else _keys_of(services, hint),
-        region=hint.region,
-        verifies=not hint.https,
+        keys=None if settings.anonymous else _keys_of(services, settings),
+        region=settings.region,
+        verifies=not settings.https,
     )
 
 
@@ -59,13 +61,13 @@ def remove_bucket(
         say(left)
 
 
-def _keys_of(services: ComposeServices, hint: S3Hint) -> tuple[str, str]:
-    if not hint.keys_from:
-        return hint.access_key, hint.secret_key
-    place = f"`s3` in {KEY} takes its keys from {hint.keys_from}"
-    if hint.keys_from not in services.details:
+def _keys_of(services: ComposeServices, settings: S3Settings) -> tuple[str, str]:
+    if not settings.keys_from:
+        return settings.access_key, settings.secret_key
+    place = f"`s3` in {KEY} takes its keys from {settings.keys_from}"
+    if settings.keys_from not in services.details:
         raise TargetError(f"{place}, which has no container. Start it.")
-    source = services.login_source(hint.keys_from)
+    source = services.login_source(settings.keys_from)
 
     def expand(key: str) -> str:
         if not key:
@@ -76,7 +78,7 @@ def _keys_of(services: ComposeServices, hint: S3Hint) -> tuple[str, str]:
             what = f"variable {error.reference}" if error.is_variable else error.reference
             raise TargetError(f"{place}, which has no {what}.") from None
 
-    return expand(hint.access_key), expand(hint.secret_key)
+    return expand(settings.access_key), expand(settings.secret_key)
 
 
 def _exposed(services: ComposeServices, service: str) -> list[int]:
@@ -85,9 +87,9 @@ def _exposed(services: ComposeServices, service: str) -> list[int]:
     return [int(number) for number, _, protocol in ports if protocol == "tcp"]
 
 
-def _choose_port(service: str, hint: S3Hint, ports: list[int]) -> int:
-    if hint.port is not None:
-        return hint.port
+def _choose_port(service: str, settings: S3Settings, ports: list[int]) -> int:
+    if settings.port is not None:
+        return settings.port
     if len(ports) != 1:
         found = f"has the ports {', '.join(map(str, ports))}" if ports else "names no port"
         raise TargetError(

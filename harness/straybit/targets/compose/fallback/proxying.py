@@ -20,7 +20,7 @@ from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import READY_S
 from straybit.targets.compose.containers.ownership import STOP_TIMEOUT
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import UNKNOWN_PORT, ComposeLink
 from straybit.targets.compose.fallback.override import API, Override, build_override
 from straybit.targets.compose.fallback.refusals import (
@@ -63,7 +63,7 @@ class FallbackProxies:
 
 def recreate_behind_proxies(
     application: Application,
-    hints: Hints,
+    description: Description,
     image: str,
     guardian: Guardian,
     *,
@@ -75,10 +75,10 @@ def recreate_behind_proxies(
 
     Raises EngineError and TargetError, before any change if that could lose something.
     """
-    allowlist = HostAllowlist(hints.may_damage)
+    allowlist = HostAllowlist(description.may_damage)
     check_settings(application, allowlist)
     override = _plan_override(application, image)
-    check_recreation(application, override.changed, hints.may_restart)
+    check_recreation(application, override.changed, description.may_restart)
     server = _insert_proxies(
         application, override, guardian, route=route, say=say, was_running=was_running
     )

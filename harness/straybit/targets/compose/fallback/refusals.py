@@ -9,8 +9,8 @@ from straybit.backends.containers.engine import EngineError, explain_no_proxies
 from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.inputs.advice import permission
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.description.description import refuse_hosts
 from straybit.targets.compose.description.env_files import read_env_file
-from straybit.targets.compose.description.hints import refuse_hosts
 from straybit.targets.compose.description.links import outside_hosts
 
 CONFIG_HASH = "com.docker.compose.config-hash"

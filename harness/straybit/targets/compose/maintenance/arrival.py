@@ -15,7 +15,7 @@ from straybit.chaos.errors import InvalidTrial
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import kill_each
@@ -143,7 +143,7 @@ class NewNode(ClusterChange):
         name, services = self._name, self._services
         with self._explaining(), DeferredSignals():
             services.admit(name, self._id)
-            self.on_restore(partial(self._forget, services.hints, self._application.model))
+            self.on_restore(partial(self._forget, services.description, self._application.model))
             self._system.disks.disposable.add(name)
             self._describe()
             services.start(name)
@@ -151,23 +151,23 @@ class NewNode(ClusterChange):
     def _describe(self) -> None:
         name, services, model = self._name, self._services, self._application.model
         self._application.model = {**model, "services": {**model["services"], name: self._service}}
-        services.hints = descriptions.with_service(
-            services.hints, name, like=service_of(self.peer), port=self._port
+        services.description = descriptions.with_service(
+            services.description, name, like=service_of(self.peer), port=self._port
         )
         services.processes[name] = services.processes.get(container_of(self.peer), [])
         if self._peers_state is not None:
             services.baseline_states[name] = self._peers_state
         for store in self._host.driven:
-            if name in (settings := services.hints.stores[store.name]).nodes:
+            if name in (settings := services.description.stores[store.name]).nodes:
                 self.on_restore(partial(store.use, store.containers, store.settings))
                 store.use([*store.containers, name], settings)
 
-    def _forget(self, hints: Hints, model: Model) -> None:
+    def _forget(self, description: Description, model: Model) -> None:
         services = self._services
         kill_each(services, [self._name])
         services.forget(self._name)
         services.baseline_states.pop(self._name, None)
-        services.hints, self._application.model = hints, model
+        services.description, self._application.model = description, model
 
     def is_starting(self) -> bool:
         """See Arrival. Raises InvalidTrial if it only listens where its driver does not look."""
@@ -175,7 +175,7 @@ class NewNode(ClusterChange):
         if not services.running(name):
             return False
         ports = self._ports_of(name)
-        store = services.hints.driven.get(name)
+        store = services.description.driven.get(name)
         if store is None or store.host:  # the loopback's ports are not seen
             return bool(self._peers_ports) and not ports
         if store.port_of(name) in ports:
@@ -239,11 +239,13 @@ def _require_absent(services: ComposeServices, service: str, model: Model) -> No
 
 def _choose_peer(services: ComposeServices, service: Model) -> str:
     """Return a node with data that comes from the same image, if all those are alike."""
-    hints, models = services.hints, services.application.model["services"]
-    with_data = [name for name in services.names if name in {*hints.driven, *hints.read}]
+    description, models = services.description, services.application.model["services"]
+    with_data = [
+        name for name in services.names if name in {*description.driven, *description.read}
+    ]
     source = "image" if "image" in service else "build"
     alike = [name for name in with_data if models[name].get(source) == service.get(source)]
-    if len({tuple(descriptions.role_of(hints, name)) for name in alike}) != 1:
+    if len({tuple(descriptions.role_of(description, name)) for name in alike}) != 1:
         example = [*services.names, *with_data, *alike][-1]
         raise VolumeRefusedError(
             f'straybit cannot tell which node it is like. Add one, as in like="{example}"'

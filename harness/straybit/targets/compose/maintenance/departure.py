@@ -19,9 +19,12 @@ class Departure(ClusterChange):
     def __init__(self, system: ComposeSystem, node: str, fault: str) -> None:
         super().__init__(system, [node], fault)
         self._name = container_of(node)
-        hints = self._services.hints
+        description = self._services.description
         with self._explaining():
-            for key, services in (("s3", hints.s3), ("traffic", hints.commands["traffic"])):
+            for key, services in (
+                ("s3", description.s3),
+                ("traffic", description.commands["traffic"]),
+            ):
                 if service_of(node) in services:
                     raise VolumeRefusedError(f"`{key}` needs {node}. Let it name another service")
 

@@ -7,30 +7,34 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 
 
-def with_service(hints: Hints, service: str, *, like: str, port: int | None) -> Hints:
+def with_service(
+    description: Description, service: str, *, like: str, port: int | None
+) -> Description:
     """Describe a new service like another, apart from its `traffic`."""
 
     def extended(services: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(dict.fromkeys([*services, service])) if like in services else services
 
     changes: dict[str, Any] = {}
-    for key, values in (hints.commands | {"notices": hints.notices}).items():
+    for key, values in (description.commands | {"notices": description.notices}).items():
         if like in values and key != "traffic":
             changes[key] = {service: values[like], **values}
-    stores = dict(hints.stores)
-    for name, store in hints.stores.items():
+    stores = dict(description.stores)
+    for name, store in description.stores.items():
         if like in store.nodes:
             ports = {node: store.port_of(node) for node in store.nodes}
             ports[service] = port or ports[like]
             stores[name] = replace(store, nodes=extended(store.nodes), port=ports)
-    groups = {name: extended(services) for name, services in hints.groups.items()}
-    return replace(hints, stores=stores, groups=groups, **changes)
+    groups = {name: extended(services) for name, services in description.groups.items()}
+    return replace(description, stores=stores, groups=groups, **changes)
 
 
-def role_of(hints: Hints, service: str) -> Iterable[str]:
+def role_of(description: Description, service: str) -> Iterable[str]:
     """Yield the stores and groups of a service. Nodes with the same ones are alike."""
-    yield from (f"stores.{name}" for name, store in hints.stores.items() if service in store.nodes)
-    yield from (name for name, services in hints.groups.items() if service in services)
+    yield from (
+        f"stores.{name}" for name, store in description.stores.items() if service in store.nodes
+    )
+    yield from (name for name, services in description.groups.items() if service in services)

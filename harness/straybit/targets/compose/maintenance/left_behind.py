@@ -43,7 +43,7 @@ class _OldContainer:
         dropped = [one for one in in_volumes if mounts[one.point] != new_mounts.get(one.point)]
 
         # The user's own container has no volume where straybit has added one.
-        listed = services.hints.add_volumes.get(service, ())
+        listed = services.description.add_volumes.get(service, ())
         added = [one for one in dropped if one.point in listed and one.point not in new_mounts]
         lasting = {point for point, one in mounts.items() if one and not ANONYMOUS_NAME.match(one)}
         store = services.known_store(self.name)

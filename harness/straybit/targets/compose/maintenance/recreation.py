@@ -82,13 +82,13 @@ class ContainerRecreation(Substitution):
             for exposed in self._disks.writable_own_files(name):
                 raise VolumeRefusedError(explain_exposure(exposed))
 
-        hints = self._services.hints
+        description = self._services.description
         services = set(map(service_of, self._names))
-        with_data = services & set[str]().union(*replica_sets(hints)) or services
+        with_data = services & set[str]().union(*replica_sets(description)) or services
         if unlisted := with_data.difference(
-            self._disks.created.temporary_services, hints.may_restore
+            self._disks.created.temporary_services, description.may_restore
         ):
-            listed = ", ".join(sorted(unlisted.union(hints.may_restore)))
+            listed = ", ".join(sorted(unlisted.union(description.may_restore)))
             raise VolumeRefusedError(
                 f"straybit did not create {min(unlisted)}, and discards whatever anybody writes to "
                 f"its new container. Allow that with `may_restore: [{listed}]` in x-straybit"

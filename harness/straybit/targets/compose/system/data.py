@@ -8,8 +8,8 @@ from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
 from straybit.chaos.workload.catalog import rehearsal_for
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.discovery import find_object_store, find_stores
-from straybit.chaos.workload.stores.store import Store
 from straybit.targets.announce import announce
 from straybit.targets.compose.system.data_commands import command_clients
 from straybit.targets.compose.system.host import ComposeHost
@@ -95,7 +95,7 @@ class ComposeData:
 
     def _can_keep_data(self, store: Store) -> bool:
         """Return whether the reset spares a store, or the traffic can do without the reset."""
-        if not self._host.services.hints.reset:
+        if not self._host.services.description.reset:
             return True
         if not rehearsal_for(store, LIVE).is_erased_by(self._start_over, SEED_TIMEOUT_S):
             return True

@@ -9,9 +9,14 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from straybit.backends import BackendError
-from straybit.chaos.workload.stores.connection import Kind, LeaderQuery
-from straybit.chaos.workload.stores.keys import BatchReader, CountedValues, Deleter, KeyConnection
-from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
+from straybit.chaos.workload.connections.connection import Kind, LeaderQuery
+from straybit.chaos.workload.connections.keys import (
+    BatchReader,
+    CountedValues,
+    Deleter,
+    KeyConnection,
+)
+from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S, Store
 from straybit.chaos.workload.values import count_values, find_changed_values, value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
@@ -106,7 +111,7 @@ def _commands_by_node(host: ComposeHost) -> dict[str, dict[str, str]]:
     services = host.services
     commands: dict[str, dict[str, str]] = defaultdict(dict)
     for key in _KINDS:
-        for container, command in services.by_container(services.hints.commands[key]).items():
+        for container, command in services.by_container(services.description.commands[key]).items():
             commands[host.node_of(container)][key] = command
     return commands
 
@@ -114,7 +119,7 @@ def _commands_by_node(host: ComposeHost) -> dict[str, dict[str, str]]:
 def command_clients(host: ComposeHost) -> Store | None:
     """Return all nodes that have such commands, as if they were one store."""
     services = host.services
-    hints = services.hints
+    description = services.description
     commands = _commands_by_node(host)
     if not commands:
         return None
@@ -128,9 +133,9 @@ def command_clients(host: ComposeHost) -> Store | None:
         return CommandConnection(services, container, own, max(timeout_s, MIN_TIMEOUT_S))
 
     return Store(
-        "`write` and `read`" if hints.write else "`put` and `get`",
+        "`write` and `read`" if description.write else "`put` and `get`",
         {node: {_KINDS[key] for key in by_key} for node, by_key in commands.items()},
         connect,
-        keeps_data_s=hints.keeps_data_s,
+        keeps_data_s=description.keeps_data_s,
         advice=_ADVICE,
     )

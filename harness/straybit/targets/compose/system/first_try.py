@@ -14,10 +14,10 @@ from straybit.chaos.steady import await_no_problems
 from straybit.stores.driver import LoginError, UnsupportedServerError
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description import blanks
-from straybit.targets.compose.description.hints import Hints, hints_as_written
+from straybit.targets.compose.description.description import Description, description_as_written
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import find_conflicts, first_programs, refuse
-from straybit.targets.compose.evidence.driven_store import DrivenStore
+from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.host import ComposeHost
 
 INSTALL_TIMEOUT_S = 5.0
@@ -29,12 +29,14 @@ LOGIN_INTERVAL_S = 0.3
 _PRINT_MISSING = 'for program in {}; do command -v "$program" >/dev/null || echo "$program"; done'
 
 
-def check_text(model: Model, hints: Hints, *, skips_blanks: bool) -> dict[str, str]:
+def check_text(model: Model, description: Description, *, skips_blanks: bool) -> dict[str, str]:
     """Raise TargetError with every mistake that needs no container. Return what stays untested."""
-    as_written = hints_as_written(model)
-    untested = blanks.find_untested(as_written, hints.groups)
+    as_written = description_as_written(model)
+    untested = blanks.find_untested(as_written, description.groups)
     mistakes = []
-    if not (skips_blanks and blanks.is_worth_starting(blanks.without_services(hints, untested))):
+    if not (
+        skips_blanks and blanks.is_worth_starting(blanks.without_services(description, untested))
+    ):
         mistakes += [line for _, line in blanks.find_blanks(as_written)]
     refuse([*mistakes, *find_conflicts(as_written)])
     return untested
@@ -83,18 +85,20 @@ def _find_blank_keys(host: ComposeHost) -> dict[str, str]:
 
 def _leave_out(host: ComposeHost, endpoints: Mapping[str, str]) -> bool:
     """Go on without these endpoints and the servers behind them, if anything else is described."""
-    hints = host.services.hints
+    description = host.services.description
     untested: dict[str, str] = {}
     for service, line in endpoints.items():
         behind = {service} | {callee for caller, callee in host.calls() if caller == service}
-        behind.update(*(group for group in hints.groups.values() if behind.intersection(group)))
-        untested |= dict.fromkeys(sorted(behind - hints.driven.keys()), line)
-    rest = blanks.without_services(hints, untested)
+        behind.update(
+            *(group for group in description.groups.values() if behind.intersection(group))
+        )
+        untested |= dict.fromkeys(sorted(behind - description.driven.keys()), line)
+    rest = blanks.without_services(description, untested)
     if not blanks.is_worth_starting(rest):
         return False
-    host.services.hints = rest
+    host.services.description = rest
     host.untested |= untested
-    for service in hints.s3.keys() & untested:
+    for service in description.s3.keys() & untested:
         del host.s3_endpoints.by_service[service]
     return True
 
@@ -111,7 +115,7 @@ def missing_programs(
 
 def _find_missing_programs(services: ComposeServices) -> Iterator[str]:
     keys_by_program: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
-    for key, commands in services.hints.commands.items():
+    for key, commands in services.description.commands.items():
         for container, command in services.by_container(commands).items():
             for program in set(first_programs(command)):
                 keys_by_program[container][program].append(key)

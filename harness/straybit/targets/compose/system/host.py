@@ -28,10 +28,10 @@ from straybit.targets.compose.callers.watch import CallerWatch
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
-from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.evidence.tracing import LinkTracer
 from straybit.targets.compose.network.node_names import NodeNames, container_of, node_of
 from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, without_port
+from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -78,7 +78,7 @@ class ComposeHost(TargetHost):
     def node_names(self) -> NodeNames:
         """The nodes under test, and the test itself."""
         return NodeNames(
-            [*map(self.node_of, self.services.names), TEST], self.services.hints.groups
+            [*map(self.node_of, self.services.names), TEST], self.services.description.groups
         )
 
     def node_of(self, container: str) -> str:
@@ -100,8 +100,8 @@ class ComposeHost(TargetHost):
 
     def learn_links(self) -> None:
         """Detect each link's protocol from its traffic or its port."""
-        hints = self.services.hints
-        if hints.describes_cluster and not (hints.traffic or hints.has_store):
+        description = self.services.description
+        if description.describes_cluster and not (description.traffic or description.has_store):
             # The baseline runs took no time, so the nodes may not have sent anything yet.
             LIVE.pause(max(0.0, self._attached_at + LISTEN_S - self.services.clock.unix_now()))
         messages = TrafficReader().read(self.new_events()).messages
@@ -125,17 +125,27 @@ class ComposeHost(TargetHost):
 
     def describe_gaps(self) -> list[str]:
         """See TargetHost."""
-        services, hints = self.services, self.services.hints
+        services, description = self.services, self.services.description
         proxies = {proxy.name: proxy.why_left_out for one in self.driven for proxy in one.proxies}
         lines = [
             f"{name}, in some trials: {reason}"
             for name, reason in (proxies | self.callers.left_out).items()
             if reason
         ]
-        covered = {*hints.driven, *hints.callers, *hints.s3, *proxies, *self.untested}
-        covered.update(*hints.commands.values())
+        covered = {
+            *description.driven,
+            *description.callers,
+            *description.s3,
+            *proxies,
+            *self.untested,
+        }
+        covered.update(*description.commands.values())
         others = {service_of(name) for name in services.names if not services.known_store(name)}
-        if hints.stores and not hints.traffic and (unchecked := sorted(others - covered)):
+        if (
+            description.stores
+            and not description.traffic
+            and (unchecked := sorted(others - covered))
+        ):
             lines.append(
                 f"{', '.join(unchecked)}: nothing shows whether a store is used again after "
                 "a fault. Name such a service in `callers`, or in the `proxies` of its store."
@@ -205,7 +215,7 @@ class ComposeHost(TargetHost):
     def server(self, service: str) -> str:
         """See Backend. In a cluster, each replica is a server of its own."""
         container = container_of(without_port(service))
-        return container if self.services.hints.describes_cluster else service_of(container)
+        return container if self.services.description.describes_cluster else service_of(container)
 
     def exits(self) -> tuple[Exit, ...]:
         """See Backend. Each exit includes the last line of the container's log."""

@@ -190,10 +190,14 @@ class ContainerDisks(NodeDisks):
 
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
         """See NodeDisks. A pattern in `checks` or `notices` counts, unless it matches anyway."""
-        hints = self._services.hints
+        description = self._services.description
         for name in self._disks.users_of(self._volumes):
             usual, new = self._host.split_log(name, since=since)
-            own = [*hints.checks.values(), hints.notices.get(service_of(name))] if is_alone else []
+            own = (
+                [*description.checks.values(), description.notices.get(service_of(name))]
+                if is_alone
+                else []
+            )
             candidates = [NO_SPACE, *map(re.compile, filter(None, own))]
             patterns = [pattern for pattern in candidates if not any(map(pattern.search, usual))]
             for _, line in new:

@@ -28,7 +28,7 @@ SAMPLE_INTERVAL_S = 0.25
 
 def compose_system(host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> ComposeSystem:
     """Return the right kind of system for a compose file."""
-    if host.services.hints.describes_cluster or send is None:
+    if host.services.description.describes_cluster or send is None:
         return ComposeNodes(host, send)
     return ComposeSystem(host, send)
 
@@ -69,7 +69,7 @@ class ComposeNodes(ComposeSystem):
     def _expected_lines(self) -> ExpectedLines:
         expected = super()._expected_lines()
         # After a reset, a node that rejects a message may get its line from a later one.
-        return replace(expected, all_now=False) if self._services.hints.reset else expected
+        return replace(expected, all_now=False) if self._services.description.reset else expected
 
     @contextmanager
     def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:

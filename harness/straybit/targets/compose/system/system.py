@@ -100,11 +100,11 @@ class ComposeSystem(InstrumentedSystem):
         self.backend = host
         self._services = host.services
         self._send = send or list
-        hints = host.services.hints
-        self.checks = (*hints.checks, *host.services.application.model["services"])
+        description = host.services.description
+        self.checks = (*description.checks, *host.services.application.model["services"])
         self.check_advice = {
             check: f"No log line matched {pattern!r}. If one should, check the service's log level."
-            for check, pattern in hints.checks.items()
+            for check, pattern in description.checks.items()
         }
         self._has_traffic = send is not None
         self.has_clients: Callable[[], bool] = lambda: False
@@ -129,11 +129,11 @@ class ComposeSystem(InstrumentedSystem):
     @property
     def is_sealed(self) -> bool:
         """Whether it is a copy that reaches no host at all."""
-        return self._services.copy is not None and not self._services.hints.may_call
+        return self._services.copy is not None and not self._services.description.may_call
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
-        self._services.require_logs(self._services.hints.notices, "`notices` in x-straybit")
+        self._services.require_logs(self._services.description.notices, "`notices` in x-straybit")
         began = time.monotonic()
         try:
             self._record_baseline()
@@ -182,8 +182,10 @@ class ComposeSystem(InstrumentedSystem):
 
     def _announce_if_blind(self) -> None:
         """Only a test can tell, since its fixtures may supply what x-straybit lacks."""
-        hints = self._services.hints
-        sees_damage = self._has_traffic or hints.state or hints.has_store or self.has_clients()
+        description = self._services.description
+        sees_damage = (
+            self._has_traffic or description.state or description.has_store or self.has_clients()
+        )
         if not (sees_damage or self._has_announced_blindness):
             self._has_announced_blindness = True
             announce(
@@ -206,7 +208,7 @@ class ComposeSystem(InstrumentedSystem):
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """See InstrumentedSystem."""
-        if check not in self._services.hints.checks or receipt.sent is None:
+        if check not in self._services.description.checks or receipt.sent is None:
             return ""
         node = without_port(receiver_of(receipt))
         return self.backend.describe_log(check, node, since=receipt.sent, event="got the message")
@@ -230,7 +232,7 @@ class ComposeSystem(InstrumentedSystem):
             history,
             risks,
             processes=services.processes,
-            groups=services.hints.groups,
+            groups=services.description.groups,
         )
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
@@ -238,7 +240,7 @@ class ComposeSystem(InstrumentedSystem):
         missing = self._services.without_log()
         if not missing:
             return ()
-        if check is not None and check not in self._services.hints.checks:
+        if check is not None and check not in self._services.description.checks:
             involved = {check}  # a service, or a check of a client
         else:
             involved = {service_of(without_port(node)) for node in nodes}
@@ -318,7 +320,7 @@ class ComposeSystem(InstrumentedSystem):
             self._has_had_flips = True
         # A receiver without `state` only hands a value on to the service that stores it.
         receivers = {self.backend.server(flip.receiver) for flip in flips}
-        receivers.update(*(self._services.hints.groups.get(name, ()) for name in receivers))
+        receivers.update(*(self._services.description.groups.get(name, ()) for name in receivers))
         has_own_state = not receivers.isdisjoint(self._services.baseline_states)
         self.application_replicas = None if has_own_state else ()
 
@@ -401,7 +403,7 @@ class ComposeSystem(InstrumentedSystem):
         status = self._status
         # Once a fault has begun, a reset that prepares no traffic could only hide a loss.
         needs_reset = self._has_traffic or not status.was_disturbed
-        has_reset = needs_reset and bool(self._services.hints.reset)
+        has_reset = needs_reset and bool(self._services.description.reset)
         is_reset = not has_reset and status.is_settled and not status.was_disturbed
         with self._resetting if has_reset else nullcontext():
             if has_reset and not self.data.forbids_reset and not self._is_damaged():

@@ -30,8 +30,8 @@ _PLACEHOLDER = "PATTERN"
 def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
     """Yield lines of advice about one receiver and one damaged node. Raises BackendError."""
     findings = TrialFindings(history)
-    hints = host.services.hints
-    named = {*hints.checks, *hints.notices, *S3_CHECKS}
+    description = host.services.description
+    named = {*description.checks, *description.notices, *S3_CHECKS}
 
     arrivals: dict[str, list[float]] = {}
     for receipt in history.receipts:
@@ -77,7 +77,7 @@ def _for_file(host: ComposeHost, receipt: RotReceipt) -> list[str]:
 def _suggest(
     host: ComposeHost, name: str, event: str, before: list[str], lines: list[str]
 ) -> list[str]:
-    checks = host.services.hints.checks
+    checks = host.services.description.checks
     for pattern in checks.values():
         lines = [line for line in lines if not re.search(pattern, line)]
     return suggest_pattern(_free_name(name, checks), event, before, lines)

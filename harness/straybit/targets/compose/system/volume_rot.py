@@ -194,7 +194,7 @@ class VolumeRot(FileDamage):
 
     def _begin_history(self, data: StoredData, written: Sequence[UniqueValues]) -> RotHistory:
         file = self._file
-        hints = self._services.hints
+        description = self._services.description
         changes = [
             RotChange(change.offset, change.before.hex(), change.after.hex())
             for change in file.changes
@@ -205,7 +205,7 @@ class VolumeRot(FileDamage):
             receipt=RotReceipt(node=self.node, path=file.path, changes=tuple(changes), at=now),
             service=service_of(self.node),
             is_control=self._rot.control,
-            checks=(*hints.checks, *hints.notices),
+            checks=(*description.checks, *description.notices),
             rotten_text=file.rotten.decode(errors="replace") if is_traced else "",
             other_paths=file.other_paths,
             is_copy_of_queue=any(map(self._shares_queue, written)),

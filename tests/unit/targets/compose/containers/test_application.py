@@ -8,8 +8,8 @@ import pytest
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.selection import Selection
-from straybit.targets.compose.description.hints import Hints, ignored_hints
-from straybit.targets.compose.session import read_hints
+from straybit.targets.compose.description.description import Description, describe_ignored
+from straybit.targets.compose.session import read_description
 
 
 def container(name, labels, image="app", state="running"):
@@ -128,17 +128,17 @@ def test_hints_that_compose_drops_are_named(tmp_path):
     }
     for name, text in files.items():
         (tmp_path / name).write_text(text)
-    assert [*ignored_hints([tmp_path / "compose.yaml"])] == [
+    assert [*describe_ignored([tmp_path / "compose.yaml"])] == [
         "x-straybit in the included file b.yml is not read. Move it to the top level of compose.yaml."
     ]
-    assert "under another key in c.yaml" in next(ignored_hints([tmp_path / "c.yaml"]))
+    assert "under another key in c.yaml" in next(describe_ignored([tmp_path / "c.yaml"]))
 
 
 def test_an_override_file_that_is_left_out_is_named(file):
     """Compose only leaves it out if a file is given."""
     file.with_name("compose.override.yaml").touch()
     warnings = []
-    read_hints(Application(engine_with()), Hints(), warnings.append)
+    read_description(Application(engine_with()), Description(), warnings.append)
     assert warnings == []
-    read_hints(Application(engine_with(), [str(file)]), Hints(), warnings.append)
+    read_description(Application(engine_with(), [str(file)]), Description(), warnings.append)
     assert warnings[0].startswith("compose.override.yaml is left out.")

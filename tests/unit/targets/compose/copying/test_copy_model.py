@@ -10,7 +10,7 @@ from straybit.targets.compose.copying.model import CopyModel, Seal, ServiceFacts
 from straybit.targets.compose.copying.mounts import MountPlan, Source, list_uses
 from straybit.targets.compose.copying.separation import Belongings
 from straybit.targets.compose.copying.ways_out import find_ways_out
-from straybit.targets.compose.description.hints import Hints, hints_in
+from straybit.targets.compose.description.description import Description, description_in
 from straybit.targets.compose.description.reach import AllowedHost, parse_hosts
 from straybit_faults.disk.copy_protocol import SourceFacts
 
@@ -217,15 +217,17 @@ def test_a_description_in_place_is_copied_where_its_folders_would_be_harmed():
     """A volume that lasts goes on belonging to its folders."""
     db = {"volumes": [volume("data", "/data"), bind("/shop/archive", "/archive")]}
     model = {"services": {"db": db}, "volumes": {"data": {"name": "shop_data"}}}
-    cluster = Hints(healthy={"db": "true"})
+    cluster = Description(healthy={"db": "true"})
 
-    def needs(hints, earlier=()):
-        return needs_copy(model, hints, stores=["db"], earlier_volumes=earlier, is_draft=False)
+    def needs(description, earlier=()):
+        return needs_copy(
+            model, description, stores=["db"], earlier_volumes=earlier, is_draft=False
+        )
 
     assert needs(cluster)
-    assert needs(Hints(copy_mounts={"db": ("/archive",)}), ["shop_data"])
+    assert needs(Description(copy_mounts={"db": ("/archive",)}), ["shop_data"])
     assert not needs(cluster, ["shop_data"])
-    assert not needs(Hints())
+    assert not needs(Description())
 
 
 def test_may_call_has_names_and_ports():
@@ -235,4 +237,4 @@ def test_may_call_has_names_and_ports():
     mistakes = {"https://a.example": "a name and a port", "192.0.2.1:25": "only by name"}
     for entry, words in mistakes.items():
         with pytest.raises(TargetError, match=words):
-            hints_in({"services": {}, "x-straybit": {"may_call": [entry]}}, Hints())
+            description_in({"services": {}, "x-straybit": {"may_call": [entry]}}, Description())

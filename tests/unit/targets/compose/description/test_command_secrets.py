@@ -3,7 +3,7 @@
 import pytest
 
 from straybit.quoting import gate
-from straybit.targets.compose.description.hints import Hints, hints_in
+from straybit.targets.compose.description.description import Description, description_in
 
 
 @pytest.fixture(autouse=True)
@@ -15,9 +15,9 @@ def forget_secrets():
 @pytest.mark.parametrize("key", ["reset", "state", "healthy", "write", "read", "leader", "traffic"])
 def test_each_kind_of_command_is_read(key):
     """The password is masked without its option, and the user's name is not."""
-    hints = {"write": {"db": "true"}, "read": {"db": "true"}}
-    hints[key] = {"db": "client --user alice --password plum-tree"}
-    hints_in({"services": {"db": {}}, "x-straybit": hints}, Hints())
+    description = {"write": {"db": "true"}, "read": {"db": "true"}}
+    description[key] = {"db": "client --user alice --password plum-tree"}
+    description_in({"services": {"db": {}}, "x-straybit": description}, Description())
     assert gate.mask("refused alice, plum-tree") == "refused alice, ***"
 
 
@@ -35,5 +35,5 @@ def test_each_kind_of_command_is_read(key):
 )
 def test_a_password_is_learned_as_the_program_receives_it(command, password):
     """The shell's quotes and operators are no part of it."""
-    hints_in({"services": {}}, Hints(traffic=command))
+    description_in({"services": {}}, Description(traffic=command))
     assert gate.mask(f"refused {password}") == "refused ***"

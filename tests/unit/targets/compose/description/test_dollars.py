@@ -2,8 +2,8 @@
 
 import pytest
 
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.dollars import SingleDollar, find_single_dollars
-from straybit.targets.compose.description.hints import Hints
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_other_dollar_signs_are_left_alone(text):
 
 def test_every_command_is_searched_and_nothing_else():
     """The keys of S3 may well come from a variable `KEY`."""
-    commands = {key: {"db": "$VALUE $ID"} for key in Hints().commands}
+    commands = {key: {"db": "$VALUE $ID"} for key in Description().commands}
     others = {"s3": {"db": {"access_key": "$KEY"}}, "checks": {"crc": "$ID"}}
     mistakes = find_single_dollars({"x-straybit": commands | others})
     assert mistakes == [SingleDollar(key, "db", ("VALUE", "ID")) for key in commands]

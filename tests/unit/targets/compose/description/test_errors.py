@@ -7,7 +7,12 @@ import pytest
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
 from straybit.stores.catalog import driver_for
-from straybit.targets.compose.description.hints import FILES_KEY, Hints, S3Hint, hints_in
+from straybit.targets.compose.description.description import (
+    FILES_KEY,
+    Description,
+    S3Settings,
+    description_in,
+)
 
 TEXTS = ["redis://:aq7x@db", "root:aq7x", "client -p aq7x", "password=aq7x"]
 SHAPES = [
@@ -29,7 +34,7 @@ def error_of(description, *files):
     gate.forget()
     model = {"services": {"db": {"image": "redis"}}, "x-straybit": description, FILES_KEY: files}
     try:
-        hints_in(model, Hints())
+        description_in(model, Description())
     except TargetError as error:
         return str(error)
     return ""
@@ -41,7 +46,7 @@ def require_no_password(descriptions):
     assert [error for error in errors if "q7x" in error] == []
 
 
-@pytest.mark.parametrize("key", Hints.__struct_fields__)
+@pytest.mark.parametrize("key", Description.__struct_fields__)
 def test_no_shape_of_a_key_shows_a_password(key):
     """Any other exception would also have a traceback with the description."""
     require_no_password({key: shape} for shape in SHAPES)
@@ -62,7 +67,7 @@ def test_keys_and_logins_are_masked_from_then_on():
     store = {"kind": "etcd", "user": "root:plum-tree"}
     assert not error_of({"stores": {"db": store}, "s3": {"db": {"secret_key": "pear-tree"}}})
     assert gate.mask("root, plum-tree, pear-tree") == "root, ***, ***"
-    assert "pear" not in repr(S3Hint(secret_key="pear-tree"))
+    assert "pear" not in repr(S3Settings(secret_key="pear-tree"))
 
 
 def test_the_line_is_where_the_value_is_written(tmp_path, monkeypatch):

@@ -7,8 +7,8 @@ import pytest
 
 from straybit.chaos.errors import TargetError
 from straybit.stores.catalog import driver_for, known_kinds
+from straybit.targets.compose.description.description import Description, description_in
 from straybit.targets.compose.description.forms import field_types
-from straybit.targets.compose.description.hints import Hints, hints_in
 from straybit.targets.compose.description.stores import parse_store
 
 BOOLEANS = {"yes": True, "On": True, "TRUE": True, "No": False, "off": False, "false": False}
@@ -78,8 +78,8 @@ def test_a_refusal_is_a_sentence(kind, key, valid):
 def test_the_other_keys_of_a_description_take_words_too():
     """A text stays as it is."""
     endpoint = {"https": "Yes", "anonymous": "off", "access_key": "yes", "secret_key": 1234}
-    description = {"only_checks": "on", "s3": {"db": endpoint}}
-    hints = hints_in({"services": {"db": {}}, "x-straybit": description}, Hints())
-    s3 = hints.s3["db"]
-    assert (hints.only_checks, s3.https, s3.anonymous) == (True, True, False)
+    written = {"only_checks": "on", "s3": {"db": endpoint}}
+    description = description_in({"services": {"db": {}}, "x-straybit": written}, Description())
+    s3 = description.s3["db"]
+    assert (description.only_checks, s3.https, s3.anonymous) == (True, True, False)
     assert (s3.access_key, s3.secret_key) == ("yes", "1234")

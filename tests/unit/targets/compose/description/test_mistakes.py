@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.mistakes import find_conflicts, first_programs
 
 GROUPS = {"eu": ("a", "b"), "zone": ("a",)}
@@ -19,7 +19,7 @@ GROUPS = {"eu": ("a", "b"), "zone": ("a",)}
 def test_a_node_cannot_get_two_commands_for_one_key(state, is_conflict):
     """Its own entry settles that."""
     line = "a is in the groups eu and zone, whose `state` differs; give a its own `state`"
-    assert list(find_conflicts(Hints(groups=GROUPS, state=state))) == [line] * is_conflict
+    assert list(find_conflicts(Description(groups=GROUPS, state=state))) == [line] * is_conflict
 
 
 @pytest.mark.parametrize(

@@ -8,29 +8,29 @@ import pytest
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
 from straybit.stores.references import LoginSource, resolve
-from straybit.targets.compose.description.hints import Hints, hints_in
+from straybit.targets.compose.description.description import Description, description_in
 
 
 def described(stores, **more):
     model = {"services": {name: {} for name in "abc"}, "x-straybit": {"stores": stores, **more}}
-    return hints_in(model, Hints())
+    return description_in(model, Description())
 
 
 def test_a_store_is_a_group():
     """Other keys can name it."""
-    hints = described({"db": {"kind": "redis", "nodes": ["a", "b"]}}, healthy={"db": "true"})
-    assert hints.groups == {"db": ("a", "b")}
-    assert hints.healthy.keys() == hints.driven.keys() == {"a", "b"}
-    assert hints.has_store
+    description = described({"db": {"kind": "redis", "nodes": ["a", "b"]}}, healthy={"db": "true"})
+    assert description.groups == {"db": ("a", "b")}
+    assert description.healthy.keys() == description.driven.keys() == {"a", "b"}
+    assert description.has_store
 
 
 def test_the_name_of_a_service_or_a_group_is_enough():
     """`nodes` may also name a group."""
     stores = {"c": {"kind": "etcd"}, "pair": {"kind": "Valkey"}}
-    hints = described(stores, groups={"pair": ["a", "b"]})
-    assert [store.nodes for store in hints.stores.values()] == [("c",), ("a", "b")]
-    hints = described({"db": {"kind": "etcd", "nodes": "pair"}}, groups={"pair": ["a", "b"]})
-    assert hints.stores["db"].nodes == ("a", "b")
+    description = described(stores, groups={"pair": ["a", "b"]})
+    assert [store.nodes for store in description.stores.values()] == [("c",), ("a", "b")]
+    description = described({"db": {"kind": "etcd", "nodes": "pair"}}, groups={"pair": ["a", "b"]})
+    assert description.stores["db"].nodes == ("a", "b")
 
 
 def test_values_work_as_yaml_and_compose_deliver_them():

@@ -5,10 +5,10 @@ from unittest.mock import Mock
 import pytest
 
 from straybit.backends.clock import LIVE
+from straybit.chaos.workload.connections.client import ClientConnection, kinds_of
+from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import seed
-from straybit.chaos.workload.stores.client import ClientConnection, kinds_of
-from straybit.chaos.workload.stores.store import Store
 from straybit.targets.compose.disks.stored_data import (
     await_every_size,
     await_write_on_shard,

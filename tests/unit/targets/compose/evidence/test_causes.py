@@ -10,7 +10,7 @@ from straybit.chaos.history.survey import NodeSurvey, StoreSurvey
 from straybit.chaos.workload.values import make_key
 from straybit.stores.catalog import facts_for
 from straybit.targets.compose.evidence.causes import StoreCase
-from straybit.targets.compose.evidence.driven_survey import with_files
+from straybit.targets.compose.store_drivers.driven_survey import with_files
 
 SAFE = {"fsync": "on", "synchronous_commit": "on"}
 SILENT = NodeSurvey(unseen={"settings": "denied"})

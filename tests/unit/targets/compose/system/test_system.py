@@ -17,7 +17,7 @@ from straybit.target import Answer
 from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.unread_logs import UnreadLogs
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.system.nodes import ComposeNodes
 from straybit.targets.compose.system.system import ComposeSystem
 
@@ -42,7 +42,7 @@ class Shop(ComposeServices):
         self.proxies = SimpleNamespace(close_gaps=set, callers=list)
         self.restarts = Restarts(self, self.proxies, print)
         self.unread_logs = UnreadLogs(self)
-        self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
+        self.description = Description(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
         self.container_id = "1"
         self.leaving = set()
@@ -81,7 +81,7 @@ def test_a_service_without_a_log_is_refused_if_it_has_notices(shop, system):
     """Its pattern could never match."""
     shop.without_log = lambda: ["db"]
     system.learn()
-    shop.hints = Hints(notices={"db": "bad crc"})
+    shop.description = Description(notices={"db": "bad crc"})
     with pytest.raises(BackendError, match="`notices` in x-straybit needs the log of db"):
         system.learn()
 
@@ -170,7 +170,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
 @pytest.fixture
 def replica(shop):
     """The system of a node whose traffic overwrites one value, and whose `state` greps for it."""
-    shop.hints = Hints(state={"db": "grep"}, groups={"nodes": ("db",)})
+    shop.description = Description(state={"db": "grep"}, groups={"nodes": ("db",)})
 
     def grep(service, command):
         if shop.rows != ["19.99"]:
@@ -206,7 +206,7 @@ def test_a_node_whose_state_is_empty_is_refused(shop, replica):
 @pytest.fixture
 def start_run(shop):
     """Return a function that attaches to a node without a `reset`, whose traffic sets a price."""
-    shop.hints = Hints(state={"db": "state"}, groups={"nodes": ("db",)})
+    shop.description = Description(state={"db": "state"}, groups={"nodes": ("db",)})
     shop.rows = ["apples"]
 
     def put():
@@ -266,7 +266,7 @@ def test_without_traffic_no_reset_runs_during_a_fault(shop):
 @pytest.fixture
 def undescribed(shop):
     """The system of a compose file that names neither traffic nor data."""
-    shop.hints = Hints()
+    shop.description = Description()
     return ComposeNodes(host_of(shop), None)
 
 

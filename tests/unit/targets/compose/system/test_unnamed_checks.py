@@ -10,7 +10,7 @@ from straybit.chaos.history.rot import RotChange, RotHistory, RotReceipt
 from straybit.report.console.lines import describe_test
 from straybit.report.suite.story import ReportedTest
 from straybit.target import Notice
-from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.unnamed_checks import suggest_checks
 
@@ -35,7 +35,7 @@ class Host(ComposeHost):
         self._attached_at, self._learned_at = 5.0, 6.0
         self.services = SimpleNamespace(
             names=["b"],
-            hints=Hints(checks=checks),
+            description=Description(checks=checks),
             clock=SimpleNamespace(from_unix=float),
             log=lambda _: log,
         )

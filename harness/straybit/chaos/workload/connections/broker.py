@@ -1,0 +1,135 @@
+"""The capabilities of a `Connection` to a broker. A *topic* is a log or a queue."""
+
+from __future__ import annotations
+
+import secrets
+import threading
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from straybit.chaos.workload.connections.connection import Connection, Kind
+
+QUEUE_KINDS = frozenset({Kind.SEND, Kind.RECEIVE})
+LOG_KINDS = QUEUE_KINDS | {Kind.READ_LOG}
+POLL_S = 0.2
+"""How long `receive` waits for a first message."""
+
+
+class Position(NamedTuple):
+    """The place of a message in a log. Offsets grow, and may have gaps."""
+
+    partition: int
+    offset: int
+
+
+class Message(NamedTuple):
+    """What a broker has delivered. In a queue, it has no position."""
+
+    value: bytes
+    position: Position | None = None
+
+
+class LogPage(NamedTuple):
+    """Some messages in the order of their offsets.
+
+    `is_last` needs the broker's word that no more follow. Silence is not enough.
+    """
+
+    messages: Sequence[Message]
+    is_last: bool
+
+
+class ChecksumError(OSError):
+    """The client has rejected a message, because the broker's own checksum does not fit it."""
+
+
+class BrokerConnection(Connection):
+    """The capability for `SEND` and `RECEIVE`.
+
+    A connection that has called `receive` is a consumer, and is used for nothing else.
+    """
+
+    @abstractmethod
+    def create_topic(self, topic: str) -> None:
+        """Create a topic with its group of consumers, unless it exists."""
+
+    @abstractmethod
+    def remove_topic(self, topic: str) -> None:
+        """Remove a topic with its group, if it exists."""
+
+    @abstractmethod
+    def send(self, topic: str, values: Sequence[bytes]) -> Sequence[Position | None]:
+        """Send up to `max_batch` messages, and wait until the broker has acknowledged all.
+
+        A refusal holds for all of them. After any other error, each may or may not arrive.
+        """
+
+    @abstractmethod
+    def receive(self, topic: str) -> Sequence[Message]:
+        """Return the next messages as a member of the topic's group, or none after `POLL_S`.
+
+        It is called again after any error, and must then resume as an application would.
+        """
+
+    @abstractmethod
+    def acknowledge(self, topic: str) -> None:
+        """Tell the broker that what the last `receive` has returned is processed."""
+
+    @abstractmethod
+    def is_drained(self, topic: str) -> bool:
+        """Return whether the broker says that it has nothing left for the group.
+
+        A message that awaits its acknowledgement or a redelivery is still left.
+        A topic that no longer exists is drained.
+        """
+
+
+class LogReader(Connection):
+    """The capability for `READ_LOG`. A queue lacks it."""
+
+    @abstractmethod
+    def read_log(self, topic: str, start: Mapping[int, int]) -> LogPage | None:
+        """Read from these offsets on, and any other partition from its beginning.
+
+        Returns None if the node is not meant to keep a copy.
+        A topic that no longer exists is empty. Raises ChecksumError.
+        """
+
+
+class Topics:
+    """The topics of a run in one broker. Thread-safe.
+
+    Each test has its own, so that it inherits no damage. Its trials share it, because a test asks
+    for the leader before its trial begins.
+    """
+
+    def __init__(self, prefix: str = "") -> None:
+        self._prefix = prefix or f"straybit_{secrets.token_hex(4)}"
+        self._lock = threading.Lock()
+        self._is_retired = True
+        self.names: list[str] = []
+        """All that may exist. A rollback of volumes brings back one that was removed."""
+        self.current: str | None = None
+        """The topic of this test, once it has been created."""
+        self.runs: set[str] = set()
+        """The digits with which the keys of each trial on that topic begin."""
+        self.strays: set[bytes] = set()
+        """The values that those trials have got, although nobody sent them."""
+
+    def ensure(self, connection: BrokerConnection) -> str:
+        """Return the topic of this test, and create it if necessary. Raises the client's errors."""
+        with self._lock:
+            if self._is_retired:
+                self._is_retired = False
+                self.names.append(f"{self._prefix}_{len(self.names) + 1}")
+            if self.current is None:
+                connection.create_topic(self.names[-1])
+                self.current = self.names[-1]
+            return self.current
+
+    def retire(self) -> None:
+        """Let the next test have a new topic."""
+        self.current = None
+        self._is_retired = True
+        self.runs, self.strays = set(), set()

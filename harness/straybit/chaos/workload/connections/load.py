@@ -1,0 +1,43 @@
+"""How hard the workload may write to a store whose operations are cheap."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from straybit.chaos.workload.connections.room import Room
+
+MAX_MEGABYTES = 100.0
+MAX_RATE = 1200.0
+"""The most writes a second, for all stores together, unless a rate is fixed."""
+AFTER_FAULT_S = 20.0
+"""The load of a trial ends this long after a fault. A broken cluster would use up its data."""
+MIN_SUPPLY_S = 120.0
+"""The load slows down so that a store's room lasts this long. Later tests need some of it, too."""
+
+
+@dataclass(eq=False)
+class Load:
+    """The writes beside the steady ones, during a whole run.
+
+    `rate` is the number in a second. Without it, the machine decides.
+    """
+
+    rate: float | None = None
+    max_megabytes: float = MAX_MEGABYTES
+    written_bytes: int = 0
+
+    def why_ended(self, room: Room) -> str:
+        """Return why it must write no more, or an empty string."""
+        if self.written_bytes >= self.max_megabytes * 1e6:
+            return f"the load had reached its limit of {self.max_megabytes:g} MB for a run"
+        spare = room.spare()
+        return "" if spare.writes else f"the load had ended, to stay well below {spare.limit}"
+
+
+def fit_rate(wanted: float, room: Room, *, storm_s: float | None) -> tuple[float, str]:
+    """Return the writes a second that a store has room for. If that is fewer, also say so."""
+    spare = room.spare()
+    rate = spare.writes / max(MIN_SUPPLY_S, storm_s or 0.0)
+    if rate >= wanted:
+        return wanted, ""
+    return rate, f"the load had only {rate:,.0f} writes a second, to stay well below {spare.limit}"

@@ -1,0 +1,70 @@
+"""Add a node to a store, or remove one, together with what is known about its data."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from copy import copy
+from dataclasses import dataclass
+
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import KeyPath, Store
+
+
+@dataclass(frozen=True)
+class Role:
+    """The operations that a node takes, and the paths on which it shows every write."""
+
+    kinds: Collection[Kind]
+    replica_on: Collection[KeyPath]
+
+    @classmethod
+    def of(cls, store: Store, node: str) -> Role:
+        """Return the role of a node."""
+        return cls(store.nodes[node], [path for path in _paths(store) if node in path.replicas])
+
+    def give_to(self, store: Store, node: str) -> None:
+        """Add a node with this role."""
+        _set_nodes(store, {**store.nodes, node: self.kinds})
+        for path in _paths(store):
+            if path in self.replica_on:
+                path.replicas = path.replicas | {node}
+            elif path.shards:
+                path.shards = path.shards | {node}
+
+
+def remove(store: Store, node: str) -> None:
+    """Expect nothing more of a node. The others of its shard still owe the writes through it."""
+    _set_nodes(store, {name: kinds for name, kinds in store.nodes.items() if name != node})
+    for path in _paths(store):
+        path.replicas = path.replicas - {node}
+        path.shards = path.shards - {node}
+        path.holders = {writer: without(nodes, node) for writer, nodes in path.holders.items()}
+
+
+def save(store: Store) -> Callable[[], None]:
+    """Return a function that undoes all later changes."""
+    nodes = store.nodes
+    copies = {path: copy(path) for path in _paths(store)}
+
+    def undo() -> None:
+        store.nodes = nodes
+        for path, earlier in copies.items():
+            vars(path).update(vars(earlier))
+
+    return undo
+
+
+def without(nodes: Iterable[str], node: str) -> tuple[str, ...]:
+    """Return the other nodes."""
+    return tuple(other for other in nodes if other != node)
+
+
+def _paths(store: Store) -> set[KeyPath]:
+    return {store.path, store.application_path}
+
+
+def _set_nodes(store: Store, nodes: Mapping[str, Collection[Kind]]) -> None:
+    store.nodes = nodes
+    for path in _paths(store):
+        path.writers = store.nodes_with(path.write)
+        path.readers = store.nodes_with(path.read)

@@ -1,0 +1,502 @@
+"""Draft the description of an application, from what was tried on it. This module does no I/O."""
+
+from __future__ import annotations
+
+import json
+import re
+import textwrap
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.stores.catalog import driver_for
+from straybit.stores.facts import BackupFacts, KnownStore
+from straybit.stores.own_data.contents import DatasetReader
+from straybit.stores.own_data.weakest import as_drafted, copy_weakest, without_auto
+from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
+from straybit.targets.compose.description.description import FOR_KEY, KEY, S3Settings
+from straybit.targets.compose.drafting.seen import (
+    SeenApplication,
+    SeenCluster,
+    TriedCommand,
+    TriedStore,
+)
+
+UNKNOWN_GROUP = "peers"
+COMMENT_WIDTH = 94
+MIXED_COMMANDS = ("put", "get", "delete")
+
+_HEAD = "# What straybit knows about your services. As in a compose file, $$ is a dollar sign."
+_PURPOSES = {
+    "healthy": "Succeeds only while the node works, and sees its peers.",
+    "write": (
+        "Stores $$ID, and fails unless that was acknowledged. Make it match your application: if "
+        "that waits for replicas or for the disk, and not for the client's default, so must this."
+    ),
+    "read": (
+        "Prints all these ids, from the node's own copy. If it asks a leader instead, the tests "
+        "cannot see damage on other nodes."
+    ),
+    "put": (
+        'For workload="mixed": stores $$VALUE under $$KEY, and fails unless that was acknowledged. '
+        "It must not retry. Make this and the next two match your application."
+    ),
+    "get": "Prints only the value of $$KEY, or nothing if it is absent. Fails on any error.",
+    "delete": "Removes $$KEY, and fails unless that was acknowledged.",
+    "leader": "Succeeds only in the leader.",
+    "state": "Prints what the node holds, without times or counts.",
+    "traffic": "Makes a node send messages, and leaves `state` the same.",
+}
+_STORES_PURPOSE = (
+    "straybit's drivers write, read, and ask for the leader and the health. A value with $$ is "
+    "looked up in the node's container. Make the settings with a comment match your application."
+)
+_PROXIES_PURPOSE = "Some writes go through these ports. Remove one that is only meant for reads."
+_CALLERS_PURPOSE = (
+    "After each fault, a store must answer these requests of your services again. Their "
+    "`healthcheck` must pass, too, and any `get`."
+)
+_OWN_DATA_PURPOSE = (
+    "Reads your data before and after each trial. To leave a cache out: exempt: [NAME]"
+)
+_BACKUPS_PURPOSE = (
+    "To test that your backup restores, remove the `#` below, put in your own commands, and mount "
+    "a volume at `folder`. These are the usual commands, which straybit has not tried."
+)
+_UNKNOWN_BACKUP = BackupFacts(backup=BLANK_COMMAND, restore=BLANK_COMMAND)
+_DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
+"""The commands whose work a driver does."""
+_PLAIN_SCALAR = re.compile(r"(?!(?:true|false|null)$)[a-z][\w.-]*", re.IGNORECASE | re.ASCII)
+
+
+@dataclass(frozen=True)
+class _Entry:
+    """The command of a service for one key. `note` is a comment for the user."""
+
+    command: TriedCommand
+    note: str = ""
+
+
+_UNKNOWN = _Entry(TriedCommand("", "straybit does not know this program"))
+
+
+class DescriptionDraft:
+    """The keys of x-straybit that are missing. Those that are `taken` stand somewhere else."""
+
+    def __init__(self, seen: SeenApplication, taken: Collection[str]) -> None:
+        self._seen = seen
+        self._taken = set(taken)
+        if self._taken.intersection(MIXED_COMMANDS):  # ours would use other keys than the user's
+            self._taken.update(MIXED_COMMANDS)
+        self.groups = dict(seen.description.groups)
+        self.checks = dict(seen.description.checks)
+        self._entries: dict[str, dict[str, _Entry]] = {key: {} for key in _PURPOSES}
+        self._stores: dict[str, TriedStore] = {}
+        for cluster in seen.clusters:
+            self._add_groups(cluster)
+            self._add_store(cluster)
+            if cluster.store is None:
+                self._add_blanks(cluster)
+            else:
+                self._add_commands(cluster)
+            if cluster.store and "checks" not in taken:
+                self._add_checks(cluster.store)
+        for key in self._entries.keys() & self._taken:
+            self._entries[key] = {}
+
+    def _add_checks(self, store: KnownStore) -> None:
+        """Two stores may use one name for different lines. The later one then gets a prefix."""
+        for name, pattern in store.checks.items():
+            if self.checks.setdefault(name, pattern) != pattern:
+                self.checks[f"{store.group}-{name}"] = pattern
+
+    def _add_groups(self, cluster: SeenCluster) -> None:
+        if "groups" in self._taken or len(self._seen.nodes_of(cluster.services)) == 1:
+            return
+        name = cluster.store.group if cluster.store else UNKNOWN_GROUP
+        self._add_group(name, cluster.services)
+        for role in cluster.store.roles if cluster.store else ():
+            members = tuple(service for service, own in cluster.roles.items() if own is role)
+            if 1 < len(members) < len(cluster.services):
+                self._add_group(f"{name}-{role.name}", members)
+
+    def _add_store(self, cluster: SeenCluster) -> None:
+        """A store has the name of its only service, or of a group that has no strangers."""
+        for store in () if "stores" in self._taken else self._seen.stores:
+            nodes = store.settings.nodes
+            if cluster.store is None or nodes[0] not in cluster.services:
+                continue
+            name = self.group_of(cluster.services)
+            if name is None or len(self.groups[name]) > len(cluster.services):
+                name = nodes[0] if len(nodes) == 1 else self._add_group(cluster.store.group, nodes)
+            settings = as_drafted(store.settings)
+            if not issubclass(driver_for(settings.kind), DatasetReader):
+                settings = msgspec.structs.replace(settings, check_own_data=False)
+            if self._seen.is_coordinator(cluster):
+                settings = msgspec.structs.replace(settings, rate=0)
+            if store.error and not store.is_rejected:
+                settings = msgspec.structs.replace(settings, skip=True)
+            self._stores[name] = replace(store, settings=settings)
+
+    def _add_group(self, name: str, members: tuple[str, ...]) -> str:
+        while name in self.groups or name in self._seen.services:
+            name = f"all-{name}"
+        self.groups[name] = members
+        return name
+
+    def _add_blanks(self, cluster: SeenCluster) -> None:
+        seen = self._seen
+        keys = ["write", "read", *MIXED_COMMANDS]
+        if seen.stores_objects(cluster):
+            keys = []
+        elif seen.only_gossips(cluster):
+            keys = ["state"]
+        for service in cluster.services:
+            for key in keys if service in seen.with_healthcheck else ["healthy", *keys]:
+                self._entries[key][service] = _UNKNOWN
+
+    def _add_commands(self, cluster: SeenCluster) -> None:
+        seen = self._seen
+        for key in self._entries:
+            commands = seen.commands.get(key, {})
+            services = [service for service in cluster.services if service in commands]
+            if key == "traffic":
+                services = services[:1]
+            for service in services:
+                command = commands[service]
+                has_substitute = key == "healthy" and service in seen.with_healthcheck
+                if not (command.error and has_substitute):
+                    note = cluster.roles[service].notes.get(key, "")
+                    self._entries[key][service] = _Entry(command, note)
+
+    # -- what the tests can rely on ----------------------------------------------------------------
+
+    def services_with(self, key: str) -> set[str]:
+        """Return the services that have a driver or a command for this key, and no blank."""
+        own = self._seen.description.commands[key]
+        services = {service for service, text in own.items() if text != BLANK_COMMAND}
+        for store in self._seen.stores if key in _DRIVEN_KEYS else ():
+            if not store.error and (store.has_leader or key != "leader"):
+                services.update(store.settings.nodes)
+        entries = self._entries[key]
+        return services | {service for service in entries if not entries[service].command.error}
+
+    def group_of(self, services: Iterable[str]) -> str | None:
+        """Return the smallest group that has all these services."""
+        wanted = set(services)
+        names = [name for name, members in self.groups.items() if wanted.issubset(members)]
+        return min(names, key=lambda name: len(self.groups[name]), default=None)
+
+    def without_backups(self) -> dict[str, KnownStore]:
+        """Return the stores of keys that have no entry in `backups`, by the name for one."""
+        seen = self._seen
+        stores = {name: store.settings for name, store in self._stores.items()}
+        stores.update(seen.description.stores)
+        members = {name: settings.nodes for name, settings in stores.items()} | self.groups
+        covered = {service for name in seen.backed_up for service in members.get(name, [name])}
+        lacking = {}
+        for name, settings in stores.items():
+            cluster = next((one for one in seen.known if settings.nodes[0] in one.services), None)
+            if cluster is None or cluster.store is None or seen.is_coordinator(cluster):
+                continue
+            if Kind.PUT in driver_for(settings.kind).kinds and covered.isdisjoint(settings.nodes):
+                lacking[name] = cluster.store
+        return lacking
+
+    def blanks(self) -> Iterator[str]:
+        """Yield a line for each thing that the user has to fill in, with the reason."""
+        for name, store in self._stores.items():
+            if store.error:
+                words = "".join(_blank_login(store).values()) or "`skip: true`"
+                yield f"{words} in `stores` of {name}: {store.error}"
+        for service, endpoint in self._seen.s3.items():
+            if endpoint.error and "s3" not in self._taken:
+                yield f"{' and '.join(BLANK_KEYS)} in `s3` of {service}: {endpoint.error}"
+        for key, entries in self._entries.items():
+            for name, entry in self._by_group(entries).items():
+                if entry.command.error and key not in MIXED_COMMANDS:
+                    yield f"{BLANK_COMMAND} in `{key}` of {name}: {entry.command.error}"
+        if self._needs_traffic:
+            yield f"{BLANK_COMMAND} in `traffic`: nothing else would notice a fault"
+
+    @property
+    def _needs_traffic(self) -> bool:
+        seen = self._seen
+        has_probes = seen.clusters or seen.balancer or seen.description.healthy
+        return bool(seen.calls) and not has_probes and "traffic" not in self._taken
+
+    def _by_group(self, entries: Mapping[str, _Entry]) -> dict[str, _Entry]:
+        """Replace the services of a group by its name, if they have the same command."""
+        left = dict(entries)
+        named = {}
+        for name, members in sorted(self.groups.items(), key=lambda group: -len(group[1])):
+            if left.keys() >= set(members):
+                commands = [left[member].command for member in members]
+                if len({(command.text, not command.error) for command in commands}) == 1:
+                    named[name] = left[members[0]]
+                    left = {service: left[service] for service in left if service not in members}
+        return named | left
+
+    # -- the text ----------------------------------------------------------------------------------
+
+    def text(self, compose_file: str) -> str:
+        """Return the file. `compose_file` is the path from its folder."""
+        sections = {
+            "copy": self._copy_lines(),
+            "may_pause": self._pause_lines(),
+            "stores": self._store_lines(),
+            "callers": self._caller_lines(),
+            "groups": self._group_lines(),
+            "s3": self._s3_lines(),
+            **{key: self._command_lines(key) for key in self._entries},
+            "checks": self._check_lines(),
+            "backups": self._backup_lines(),
+            "copy_mounts": self._mount_lines(),
+            "add_volumes": self._volume_lines(),
+            "may_restore": self._permission_lines(),
+        }
+        blocks = ["\n".join(lines) for key, lines in sections.items() if key not in self._taken]
+        body = textwrap.indent("\n\n".join(filter(None, blocks)), "  ")
+        return f"{_HEAD}\n{FOR_KEY}: {_scalar(compose_file)}\n\n{KEY}:\n{body}\n"
+
+    def _store_lines(self) -> Iterator[str]:
+        if self._stores:
+            yield from _comment(_STORES_PURPOSE)
+            yield "stores:"
+        for name, store in self._stores.items():
+            yield from _comment(store.error, indent="  ")
+            yield f"  {_scalar(name)}:"
+            yield from (f"    {line}" for line in _setting_lines(store))
+
+    def _caller_lines(self) -> Iterator[str]:
+        names = {store.settings.nodes[0]: name for name, store in self._stores.items()}
+        if callers := {name: one for name, one in self._seen.callers.items() if one.requests}:
+            yield from _comment(_CALLERS_PURPOSE)
+            yield "callers:"
+        for service, caller in callers.items():
+            pairs = (
+                f"{_scalar(names[node])}: {_sequence(kinds)}"
+                for node, kinds in caller.requests.items()
+            )
+            yield f"  {_scalar(service)}:"
+            yield f"    requests: {{{', '.join(pairs)}}}"
+            if caller.get:
+                yield f"    get: {_scalar(caller.get)}"
+        yield from (f"# {line}" for line in self.untested_callers())
+
+    def untested_callers(self) -> Iterator[str]:
+        """Yield lines about the services without a check, and about how to give them one."""
+        untested = {name: one for name, one in self._seen.callers.items() if not one.requests}
+        for service, caller in untested.items():
+            yield f"{service} is not tested: {caller.why_untested}."
+        if not untested:
+            return
+        service, store = _scalar(min(untested)), _scalar(next(iter(self._stores)))
+        yield "To test it, name a request that reaches the store, in the description:"
+        yield f"  callers: {{{service}: {{get: 8000/orders, requests: {{{store}: [read]}}}}}}"
+        yield "To check the data that passes through it, too, add your own commands:"
+        yield f"  write: {{{service}: 'curl -fsS -d id=$$ID localhost:8000/orders'}}"
+        yield f"  read: {{{service}: 'curl -fsS localhost:8000/orders'}}"
+
+    def _group_lines(self) -> Iterator[str]:
+        """A store is a group by itself."""
+        implied = {name: store.settings.nodes for name, store in self._stores.items()}
+        groups = {name: nodes for name, nodes in self.groups.items() if implied.get(name) != nodes}
+        if groups:
+            yield "groups:"
+        for name, members in groups.items():
+            yield f"  {_scalar(name)}: {_sequence(members)}"
+
+    def _s3_lines(self) -> Iterator[str]:
+        if self._seen.s3:
+            yield "# Where to upload. The keys must be allowed to create a bucket."
+            yield "s3:"
+        defaults = S3Settings()
+        for service, endpoint in self._seen.s3.items():
+            yield from _comment(endpoint.error, indent="  ")
+            yield f"  {_scalar(service)}:"
+            for name, value in msgspec.structs.asdict(endpoint.settings).items():
+                if value != getattr(defaults, name):
+                    yield f"    {name}: {_scalar(value)}"
+
+    def _command_lines(self, key: str) -> Iterator[str]:
+        entries = self._by_group(self._entries[key])
+        if key == "traffic" and self._needs_traffic:
+            yield "# Runs on this machine: uses the application, and fails if a service is missing."
+            if self._seen.description.copy:
+                yield "# A published port of the copy is at http://$$STRAYBIT_SERVICE_PORT."
+            yield f"traffic: {BLANK_COMMAND}"
+        if key == "leader" and not entries:
+            yield from self._optional_leader_lines()
+        if not entries:
+            return
+        for comment in dict.fromkeys([_PURPOSES[key], *(entry.note for entry in entries.values())]):
+            yield from _comment(comment)
+        if key in MIXED_COMMANDS:
+            yield from _optional_lines(key, entries)
+        else:
+            yield from _required_lines(key, entries)
+
+    def _optional_leader_lines(self) -> Iterator[str]:
+        for name, entry in self._by_group(self._entries["write"]).items():
+            if entry is _UNKNOWN:
+                yield "# Optional: a command that succeeds only in the leader, for tests to aim at."
+                yield f"# leader: {{{_scalar(name)}: {BLANK_COMMAND}}}"
+                return
+
+    def _check_lines(self) -> Iterator[str]:
+        if self.checks:
+            yield "# What a node logs when it rejects a message or a file: regular expressions."
+            yield "checks:"
+            for name, pattern in self.checks.items():
+                yield f"  {name}: {_scalar(pattern)}"
+        elif self._seen.clusters and "only_checks" not in self._taken:
+            yield "# Nodes warn about each other all the time, so no log line counts as a detection"
+            yield "# until you name it under `checks`. Tests show the lines that could be one."
+            yield "only_checks: true"
+
+    def _backup_lines(self) -> Iterator[str]:
+        """Yield only comments: a user's script may prune old backups, so `init` runs none."""
+        if not (stores := self.without_backups()):
+            return
+        yield from _comment(_BACKUPS_PURPOSE)
+        nodes = {service for cluster in self._seen.known for service in cluster.services}
+        if jobs := [_scalar(name) for name in self._seen.backup_jobs if name not in nodes]:
+            yield from _comment(
+                f"Your backup job may be {' or '.join(jobs)}. "
+                f"To run a command there, write backup: {{{jobs[0]}: {BLANK_COMMAND}}}"
+            )
+        yield "# backups:"
+        for name, store in stores.items():
+            facts = store.backup or _UNKNOWN_BACKUP
+            scripts = {
+                "backup": facts.backup,
+                "restore_files": facts.restore_files,
+                "restore": facts.restore,
+            }
+            yield f"#   {_scalar(name)}:"
+            yield "#     folder: /backups"
+            for key, script in scripts.items():
+                if script:
+                    yield from (f"#   {line}" for line in _script_lines(key, script))
+
+    def _copy_lines(self) -> Iterator[str]:
+        if self._seen.description.copy:
+            yield "# The tests run on a sealed copy of the application. Yours is only read."
+            yield "copy: true"
+
+    def _pause_lines(self) -> Iterator[str]:
+        if self._seen.description.may_pause:
+            yield "# If your containers never rest, they are paused for the last pass of that copy."
+            yield "may_pause: true"
+
+    def _mount_lines(self) -> Iterator[str]:
+        if self._seen.copy_mounts:
+            yield "# Your folders with data are mounted here. If straybit creates the containers,"
+            yield "# they run on copies, which the tests of disks need."
+            yield "copy_mounts:"
+        for service, points in self._seen.copy_mounts.items():
+            yield f"  {_scalar(service)}: {_sequence(points)}"
+
+    def _volume_lines(self) -> Iterator[str]:
+        if self._seen.add_volumes:
+            yield "# These folders have data, but no volume. If straybit creates the containers,"
+            yield "# they get temporary ones, which the tests of disks need."
+            yield "add_volumes:"
+        for service, points in self._seen.add_volumes.items():
+            yield f"  {_scalar(service)}: {_sequence(points)}"
+
+    def _permission_lines(self) -> Iterator[str]:
+        seen = self._seen
+        if not seen.description.copy and set(seen.with_volumes).difference(seen.why_no_rot):
+            yield "# Faults of disks end with a rollback of these services' volumes, which discards"
+            yield "# whatever was written during the test. To allow that, remove the next `#`."
+            yield "# straybit needs no permission for volumes that it has created itself."
+            yield f"# may_restore: {_sequence(self._seen.with_volumes)}"
+
+
+def _setting_lines(store: TriedStore) -> Iterator[str]:
+    """Yield what differs from the driver's defaults, and all that decides durability."""
+    settings = store.settings
+    defaults = msgspec.structs.asdict(type(settings)(kind="", port=settings.default_port))
+    values = msgspec.structs.asdict(settings) | _blank_login(store)
+    values["check_own_data"] = values.pop("check_own_data")  # its comment reads best at the end
+    for name, value in values.items():
+        if name in settings.followers:
+            yield from _comment(_explain_auto(store, name))
+        if name == "proxies" and value:
+            yield from _comment(_PROXIES_PURPOSE)
+        if name == "check_own_data" and value:
+            yield from _comment(_OWN_DATA_PURPOSE)
+        if choices := settings.durability.get(name):
+            yield f"{name}: {_scalar(value)}  # {choices}"
+        elif isinstance(value, tuple) and value:
+            yield f"{name}: {_sequence(value)}"
+        elif isinstance(value, dict) and value:
+            pairs = (f"{_scalar(service)}: {port}" for service, port in value.items())
+            yield f"{name}: {{{', '.join(pairs)}}}"
+        elif value not in (None, defaults[name]):
+            yield f"{name}: {_scalar(value)}"
+
+
+def _explain_auto(store: TriedStore, name: str) -> str:
+    if (survey := store.survey) is None:
+        return ""
+    count = len(survey.nodes)
+    copied = copy_weakest(store.settings, survey.datasets, node_count=count, stops_all=True)
+    value = _scalar(getattr(without_auto(store.settings, copied, count), name))
+    origin = f"as for {copied[name].origin}" if name in copied else "the default, as you have none"
+    return f"auto follows your weakest data. Now that is {value}, {origin}."
+
+
+def _blank_login(store: TriedStore) -> dict[str, str]:
+    names = store.settings.login_names if store.is_rejected else ()
+    return {name: BLANK_SECRETS[name] for name in names if name in BLANK_SECRETS}
+
+
+def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
+    """Yield a key, with a blank for each command that does not work."""
+    yield f"{key}:"
+    for name, entry in entries.items():
+        if entry.command.error:
+            yield from _comment(entry.command.error, indent="  ")
+            yield from (f"  #   {line}" for line in _escaped_lines(entry.command.text))
+            yield f"  {_scalar(name)}: {BLANK_COMMAND}"
+        else:
+            yield from _script_lines(name, entry.command.text)
+
+
+def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
+    """Yield a key as a comment, which shows where its commands go."""
+    yield from _comment(f"Optional, and left out: {_UNKNOWN.command.error}")
+    yield f"# {key}:"
+    for name in entries:
+        yield from (f"# {line}" for line in _script_lines(name, BLANK_COMMAND))
+
+
+def _script_lines(name: str, script: str) -> Iterator[str]:
+    yield f"  {_scalar(name)}: |-"
+    yield from (f"    {line}" for line in _escaped_lines(script))
+
+
+def _escaped_lines(script: str) -> list[str]:
+    return script.replace("$", "$$").splitlines()
+
+
+def _scalar(value: str | int) -> str:
+    """Return a value as compose must find it in a file."""
+    if isinstance(value, str) and _PLAIN_SCALAR.fullmatch(value):
+        return value
+    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
+
+
+def _sequence(names: Iterable[str]) -> str:
+    return f"[{', '.join(map(_scalar, names))}]"
+
+
+def _comment(text: str, *, indent: str = "") -> Iterator[str]:
+    printable = "".join(char if char.isprintable() else " " for char in text)
+    for line in textwrap.wrap(printable, COMMENT_WIDTH):
+        yield f"{indent}# {line}"

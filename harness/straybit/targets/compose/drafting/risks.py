@@ -1,0 +1,119 @@
+"""The risks that a survey shows before any test. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from enum import Enum
+
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
+from straybit.stores.facts import KnownStore, Weakness
+from straybit.stores.roles import has_process
+from straybit.stores.weaknesses import Presence, assess, is_met, quote_setting
+from straybit.targets.compose.drafting.seen import SeenApplication
+
+MAX_NAMED = 3
+
+
+class _Event(Enum):
+    """What it takes to lose data, the most common first."""
+
+    NEW_CONTAINER = "A new container loses all data"
+    RESTART = "A restart or a crash can empty some data"
+    CRASH = "A crash can lose writes"
+    FAILOVER = "A failover can lose writes"
+    POWER_FAILURE = "A power failure can lose writes"
+    LOST_DISK = "One lost disk loses data"
+
+
+def list_risks(seen: SeenApplication) -> list[str]:
+    """Return a sentence for each, worst first."""
+    reasons = defaultdict(list)
+    for name, folder in seen.unmounted:
+        reasons[_Event.NEW_CONTAINER].append(
+            f"{name} keeps its data in {folder}, which is in no volume"
+        )
+    for cluster in seen.known:
+        tried = seen.tried_store(cluster)
+        if cluster.store is None or tried is None or tried.survey is None:
+            continue
+        lines = [line for name in cluster.services for line in seen.processes.get(name, ())]
+        weaknesses = _of_lost_writes(
+            cluster.store, lines, fails_over=bool(seen.failover_of(cluster))
+        )
+        for event, reason in (*_in_datasets(tried.survey), *_in_settings(tried.survey, weaknesses)):
+            reasons[event].append(reason)
+
+    by_reason: dict[str, str] = {}
+    for event in _Event:
+        for reason in reasons[event]:
+            by_reason.setdefault(reason, f"{event.value}: {reason}.")
+    return [*by_reason.values(), *seen.risks]
+
+
+def _of_lost_writes(
+    store: KnownStore, lines: Sequence[str], *, fails_over: bool
+) -> Iterator[Weakness]:
+    """A weakness that no setting prevents is no news about this set-up."""
+    for weakness in store.weaknesses:
+        applies = has_process(weakness.process, lines) and (
+            fails_over or not weakness.needs_failover
+        )
+        if applies and weakness.remedy and weakness.risk is Risk.LOST_WRITES:
+            yield weakness
+
+
+def _event_of(weakness: Weakness) -> _Event | None:
+    if weakness.needs_failover:
+        return _Event.FAILOVER
+    if "Kill" in weakness.faults:
+        return _Event.CRASH
+    return _Event.POWER_FAILURE if "PowerLoss" in weakness.faults else None
+
+
+def _in_settings(
+    survey: StoreSurvey, weaknesses: Iterable[Weakness]
+) -> Iterator[tuple[_Event, str]]:
+    for weakness in weaknesses:
+        if (event := _event_of(weakness)) is None:
+            continue
+        if (assessment := assess(weakness, survey)).presence is Presence.SHOWN:
+            yield event, assessment.evidence
+            continue
+        if (new := survey.new_dataset) and is_met(weakness, new.settings):
+            values = (f"`{name}: {new.settings[name]}`" for name in weakness.when)
+            yield event, f"in {survey.name}, {_by_default(new)} has {' and '.join(values)}"
+        by_values = defaultdict(list)
+        for dataset in survey.datasets:
+            if is_met(weakness, dataset.settings):
+                values = (quote_setting(name, dataset.settings[name]) for name in weakness.when)
+                by_values[" and ".join(values)].append(dataset)
+        for quoted, datasets in by_values.items():
+            yield event, f"in {survey.name}, {quoted} for {datasets[0]}{_likewise(datasets)}"
+
+
+def _in_datasets(survey: StoreSurvey) -> Iterator[tuple[_Event, str]]:
+    by_flaw = defaultdict(list)
+    for dataset in survey.datasets:
+        if dataset.volatility:
+            by_flaw[_Event.RESTART, dataset.volatility].append(dataset)
+        if dataset.copies == 1 < len(survey.nodes):
+            by_flaw[_Event.LOST_DISK, SINGLE_COPY].append(dataset)
+    for (event, flaw), datasets in by_flaw.items():
+        yield event, f"in {survey.name}, {datasets[0]} {flaw}{_likewise(datasets)}"
+    if (new := survey.new_dataset) and new.copies == 1 < len(survey.nodes):
+        yield _Event.LOST_DISK, f"in {survey.name}, {_by_default(new)} {SINGLE_COPY}"
+
+
+def _by_default(new: Dataset) -> str:
+    return (
+        f"you have no {new.kind} yet, and unlike straybit's, a new one with the server's defaults"
+    )
+
+
+def _likewise(datasets: Sequence[Dataset]) -> str:
+    names = [dataset.name for dataset in datasets[1:MAX_NAMED]]
+    if len(datasets) > MAX_NAMED:
+        names.append("and more")
+    return f" (also {', '.join(names)})" if names else ""

@@ -1,0 +1,108 @@
+"""Find the published ports that speak S3, and keys that they accept."""
+
+from __future__ import annotations
+
+import http.client
+import re
+import secrets
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
+
+from msgspec.structs import replace
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.chaos.errors import TargetError
+from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.endpoints import S3Endpoints
+from straybit.chaos.workload.s3_clients import CHECKSUMS
+from straybit.chaos.workload.values import PADDING_BYTES, body_of, make_key, value_of
+from straybit.stores.logins import with_configs
+from straybit.stores.roles import RoleMatch
+from straybit.targets.compose.containers.configs import find_configs
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.blanks import BLANK_KEYS
+from straybit.targets.compose.description.description import S3Settings
+from straybit.targets.compose.description.links import published_ports
+from straybit.targets.compose.drafting.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
+from straybit.targets.compose.drafting.seen import TriedEndpoint
+from straybit.targets.compose.evidence.s3_endpoints import endpoint_of
+from straybit.targets.compose.session import Say
+
+REQUEST_TIMEOUT_S = 10.0
+"""The first request through new proxies takes seconds on a busy machine."""
+MAX_REPLY_BYTES = 4_096
+_S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOTALL)
+"""The reply of S3 to `GET /` without valid keys: an error, or the list of buckets."""
+_S3_HEADERS = {"Authorization": "AWS straybit:unsigned"}
+"""A server that has several APIs, such as OpenStack Swift, chooses S3 by this header."""
+_REGION = re.compile(rb"<Region>([\w.-]+)</Region>")
+
+
+def find_s3_port(services: ComposeServices, service: str, say: Say) -> S3Settings | None:
+    """Return the port and the region of a service that answers like S3, with blanks for keys."""
+    for port in published_ports(services.application.model["services"][service]):
+        try:
+            address = services.published(service, port)
+            with closing(http.client.HTTPConnection(*address, REQUEST_TIMEOUT_S)) as connection:
+                connection.request("GET", "/", headers=_S3_HEADERS)
+                reply = connection.getresponse()
+                body = reply.read(MAX_REPLY_BYTES)
+        except (OSError, BackendError):
+            say(f"{service}:{port} did not answer plain HTTP.")
+            continue
+        except http.client.HTTPException:
+            say(f"{service}:{port} answered, but not in plain HTTP.")
+            continue
+        if _S3_DOCUMENT.search(body):
+            settings = S3Settings(*BLANK_KEYS, port=port)
+            region = _REGION.search(body)
+            return replace(settings, region=region[1].decode()) if region else settings
+        say(f"{service}:{port} answered with status {reply.status}, and not as S3 does.")
+    return None
+
+
+def with_known_keys(
+    services: ComposeServices, settings: S3Settings, servers: Mapping[str, RoleMatch]
+) -> Iterator[S3Settings]:
+    """Yield the settings with each pair of keys that these services may have."""
+    for service, match in servers.items():
+        configs = find_configs(services, match.store, [service])
+        for keys in match.store.s3_keys or ():
+            keys_from = service if keys.secret_key.startswith("$") else ""
+            candidate = replace(settings, anonymous=keys.anonymous, keys_from=keys_from)
+            access_keys = with_configs(keys.access_key, configs)
+            secret_keys = with_configs(keys.secret_key, configs)
+            for access_key, secret_key in zip(access_keys, secret_keys, strict=True):
+                yield replace(candidate, access_key=access_key, secret_key=secret_key)
+
+
+def try_keys(
+    services: ComposeServices,
+    endpoints: S3Endpoints,
+    *,
+    service: str,
+    blank: S3Settings,
+    candidates: Sequence[S3Settings],
+) -> TriedEndpoint:
+    """Upload with the first candidate whose variables exist, and add it to `endpoints`."""
+    for settings in candidates:
+        try:
+            endpoints.add(endpoint_of(services, service, settings))
+        except TargetError:
+            continue
+        problems = await_no_problems(
+            lambda: endpoints.probe([service]), LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S
+        )
+        return TriedEndpoint(blank, problems[0]) if problems else TriedEndpoint(settings)
+    return TriedEndpoint(blank, "straybit found no keys in a container's environment")
+
+
+def upload_samples(endpoints: S3Endpoints, service: str) -> Iterator[bytes]:
+    """Store one of the workload's objects in each size, and yield their ids."""
+    run = secrets.randbits(32)
+    with closing(endpoints.connect(service, CHECKSUMS["md5"])) as s3:
+        for number in range(len(PADDING_BYTES)):
+            key = make_key(run, number)
+            if s3.put(endpoints.bucket, key, body_of(key)).ok:
+                yield value_of(key)

@@ -1,0 +1,264 @@
+"""What `init` has found out about an application, and the clusters that follow from it; pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.survey import StoreSurvey
+from straybit.engine.capture.messages import CapturedMessage
+from straybit.stores.facts import FailoverMode, KnownStore, StoreRole
+from straybit.stores.roles import RoleMatch, has_process
+from straybit.stores.settings import StoreSettings
+from straybit.targets.compose.description.description import Description, S3Settings
+from straybit.targets.compose.network.traffic import TEST, link_ends
+
+ROUTINE_S = 3.0
+"""Messages that were sent for a shorter time, such as those of a join, may never come again."""
+
+
+@dataclass(frozen=True)
+class TriedCommand:
+    """A command, and why it does not work; `error` is empty if it does."""
+
+    text: str
+    error: str = ""
+
+
+@dataclass(frozen=True)
+class TriedEndpoint:
+    """The settings of an S3 endpoint. If there is an `error`, its keys are blanks."""
+
+    settings: S3Settings
+    error: str = ""
+
+
+@dataclass(frozen=True)
+class TriedStore:
+    """The settings of a driver, and why they do not work. `is_rejected` blames the login."""
+
+    settings: StoreSettings
+    error: str = ""
+    is_rejected: bool = False
+    has_leader: bool = False
+    candidates: int = 0
+    """How many of its nodes may become the leader."""
+    is_unsupported: bool = False
+    """Whether a server needs something that the driver lacks."""
+    why_no_copy_test: str = ""
+    """What its running nodes have against a test of a full copy."""
+    is_forming: bool = False
+    """Whether a server has answered that its cluster is not ready."""
+    survey: StoreSurvey | None = None
+    fronts: Sequence[str] = ()
+    """The other services that speak its protocol."""
+    unused_proxies: Sequence[str] = ()
+    """A sentence for each of those that gets no writes."""
+
+
+@dataclass(frozen=True)
+class TriedCaller:
+    """See `CallerSettings`. The stores of `requests` are given by their first nodes."""
+
+    requests: Mapping[str, tuple[str, ...]]
+    get: str = ""
+    why_untested: str = ""
+    """The reason, if there are no `requests`."""
+
+
+@dataclass(frozen=True)
+class SeenCluster:
+    """Services that work together. If their `store` is known, each has one of its `roles`."""
+
+    services: tuple[str, ...]
+    store: KnownStore | None = None
+    roles: Mapping[str, StoreRole] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, kw_only=True)
+class SeenApplication:
+    """What was seen of an application, and tried on it."""
+
+    description: Description
+    """What its description already has."""
+    services: Collection[str]
+    """All services of the compose file."""
+    images: Mapping[str, str]
+    """The image of each running service."""
+    nodes: Sequence[str]
+    links: Mapping[str, str]
+    """The wire of each link in use."""
+    messages: Sequence[CapturedMessage] = ()
+    known: Sequence[SeenCluster] = ()
+    commands: Mapping[str, Mapping[str, TriedCommand]] = field(default_factory=dict)
+    """The commands of known stores, by key and service."""
+    stores: Sequence[TriedStore] = ()
+    callers: Mapping[str, TriedCaller] = field(default_factory=dict)
+    s3: Mapping[str, TriedEndpoint] = field(default_factory=dict)
+    with_healthcheck: Collection[str] = ()
+    """The services whose `healthcheck` has passed."""
+    unkillable: Mapping[str, str] = field(default_factory=dict)
+    """The services that must not be killed, each with the reason."""
+    with_volumes: Sequence[str] = ()
+    holders: Sequence[str] = ()
+    """The nodes whose volumes get the workload's data."""
+    why_no_rot: Mapping[str, str] = field(default_factory=dict)
+    """The services that could not be restored, even with the user's permission, and why."""
+    copy_mounts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The mount points at which the stores keep data in the user's folders."""
+    unmounted: Sequence[tuple[str, str]] = ()
+    """Each container with data outside all mounts, and that folder."""
+    add_volumes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Where the stores need a volume for the tests of disks."""
+    without_mounts: Collection[str] = ()
+    """The services that have no data in any mount, and depend on none that has."""
+    processes: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The command lines in each container."""
+    failed: Collection[str] = ()
+    """The containers that have exited with an error."""
+    backed_up: Collection[str] = ()
+    """The stores, groups and services that its description names under `backups`."""
+    backup_jobs: Sequence[str] = ()
+    """The services that look as if they took backups, also those with a profile."""
+    gaps: Sequence[str] = ()
+    """A sentence for each thing that its copy has lacked."""
+    risks: Sequence[str] = ()
+    """Those of them that are defects of the application."""
+
+    @cached_property
+    def calls(self) -> list[tuple[str, str]]:
+        """The caller and the callee of each link between services."""
+        return calls_in(self.links)
+
+    @cached_property
+    def balancer(self) -> str | None:
+        """The S3 endpoint that forwards requests to other software, if there is one."""
+        return find_balancer(self.s3, self.links, self.images)
+
+    @cached_property
+    def clusters(self) -> list[SeenCluster]:
+        """The known stores, and the other services that talk as peers; the largest first.
+
+        Coordinators come last.
+        """
+        taken = {self.balancer, *(name for cluster in self.known for name in cluster.services)}
+        peer_calls = []
+        for caller, callee in self.calls:
+            are_peers = (callee, caller) in self.calls or self.images[caller] == self.images[callee]
+            if are_peers and taken.isdisjoint((caller, callee)):
+                peer_calls.append((caller, callee))
+        peers = {service for call in peer_calls for service in call}
+        clusters = [*self.known, *map(SeenCluster, connected_sets(peers, peer_calls))]
+        by_size = sorted(clusters, key=lambda cluster: -len(self.nodes_of(cluster.services)))
+        return sorted(by_size, key=self.is_coordinator)
+
+    def tried_store(self, cluster: SeenCluster) -> TriedStore | None:
+        """Return how the driver of a cluster has fared, if it has one."""
+        return next((one for one in self.stores if one.settings.nodes[0] in cluster.services), None)
+
+    def failover_of(self, cluster: SeenCluster) -> FailoverMode | None:
+        """Return how a cluster is meant to replace its leader. A failed driver tells nothing."""
+        tried = self.tried_store(cluster)
+        if cluster.store is None or (tried and (tried.error or tried.candidates < 2)):
+            return None
+        has_commands = not self.description.write.keys().isdisjoint(cluster.services)
+        has_leader_command = not self.description.leader.keys().isdisjoint(cluster.services)
+        if not (tried or (has_commands and has_leader_command)):
+            return None
+        has_leader = tried.has_leader if tried else True
+        lines = [line for service in cluster.services for line in self.processes.get(service, ())]
+        voters = [service for service, role in cluster.roles.items() if role.files or role.has_vote]
+        for mode in cluster.store.failovers:
+            has_voters = len(self.nodes_of(voters)) >= mode.min_voters
+            if has_voters and mode.has_leader == has_leader and has_process(mode.process, lines):
+                return mode
+        return None
+
+    def coordinators_of(self, cluster: SeenCluster) -> list[SeenCluster]:
+        """Return the clusters in which a store elects its leader."""
+        failover = self.failover_of(cluster)
+        if failover is None or not failover.lease_s:
+            return []
+        callees = {callee for caller, callee in self.calls if caller in cluster.services}
+        able = (other for other in self.known if other.store and other.store.can_coordinate)
+        return [other for other in able if not callees.isdisjoint(other.services)]
+
+    def is_coordinator(self, cluster: SeenCluster) -> bool:
+        """Return whether another store elects its leader in this one."""
+        return any(cluster in self.coordinators_of(other) for other in self.known)
+
+    def with_callees(self, services: Iterable[str]) -> list[str]:
+        """Return these services, and all that they call, directly or not."""
+        reached = set(services)
+        while further := {callee for caller, callee in self.calls if caller in reached} - reached:
+            reached |= further
+        return sorted(reached)
+
+    def nodes_of(self, services: Collection[str]) -> list[str]:
+        """Return the nodes of these services."""
+        return sorted(node for node in self.nodes if service_of(node) in services)
+
+    def messages_within(self, cluster: SeenCluster) -> list[CapturedMessage]:
+        """Return the messages between the nodes of a cluster."""
+        services = set(cluster.services)
+        return [message for message in self.messages if services >= set(link_ends(message.link))]
+
+    def only_gossips(self, cluster: SeenCluster) -> bool:
+        """Return whether a cluster keeps sending datagrams, and nothing else."""
+        messages = self.messages_within(cluster)
+        times_on_tcp = [message.at for message in messages if message.udp_port is None]
+        has_datagrams = len(times_on_tcp) < len(messages)
+        span_s = max(times_on_tcp, default=0.0) - min(times_on_tcp, default=0.0)
+        return has_datagrams and span_s < ROUTINE_S
+
+    def stores_objects(self, cluster: SeenCluster) -> bool:
+        """Return whether the uploads of the workload go to a cluster."""
+        if cluster.store is not None and cluster.store.s3_keys is None:
+            return False
+        behind = {callee for caller, callee in self.calls if caller in self.s3}
+        return not {*self.s3, *behind}.isdisjoint(cluster.services)
+
+
+def calls_in(links: Iterable[str]) -> list[tuple[str, str]]:
+    """Return the caller and the callee of each link between services."""
+    return sorted({ends for ends in map(link_ends, links) if TEST not in ends})
+
+
+def find_balancer(
+    candidates: Collection[str], links: Mapping[str, str], images: Mapping[str, str]
+) -> str | None:
+    """Return a candidate that sends HTTP to other software, which never calls it back."""
+    calls = calls_in(links)
+    for link, wire in sorted(links.items()):
+        caller, callee = link_ends(link)
+        is_one_way = caller in candidates and (callee, caller) not in calls
+        if is_one_way and wire == "http1" and images[caller] != images.get(callee):
+            return caller
+    return None
+
+
+def known_clusters(matches: Mapping[str, RoleMatch], links: Iterable[str]) -> list[SeenCluster]:
+    """Group the services of each store by who talks to whom: a cache is no replica of a queue."""
+    calls = [
+        (caller, callee)
+        for caller, callee in calls_in(links)
+        if {caller, callee} <= matches.keys() and matches[caller].store is matches[callee].store
+    ]
+    clusters = []
+    for services in connected_sets(matches, calls):
+        roles = {service: matches[service].role for service in services}
+        clusters.append(SeenCluster(services, matches[services[0]].store, roles))
+    return clusters
+
+
+def connected_sets(
+    services: Iterable[str], calls: Iterable[tuple[str, str]]
+) -> list[tuple[str, ...]]:
+    """Split services into the sets that these calls connect."""
+    set_of = {service: {service} for service in services}
+    for caller, callee in calls:
+        joined = set_of[caller] | set_of[callee]
+        set_of |= dict.fromkeys(joined, joined)
+    return sorted({tuple(sorted(members)) for members in set_of.values()})

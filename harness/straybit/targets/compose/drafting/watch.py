@@ -1,0 +1,336 @@
+"""Watch the running containers of an application, and try commands on them, without any fault."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from dataclasses import replace
+from functools import partial
+
+from msgspec.structs import replace as replace_fields
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.engine import EngineError
+from straybit.chaos.errors import TargetError
+from straybit.stores.roles import RoleMatch, store_in
+from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.health import ContainerHealth
+from straybit.targets.compose.containers.programs import await_first_start, guess_store
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying.addresses import address_variables, copy_addresses
+from straybit.targets.compose.copying.starters import CopyStarters
+from straybit.targets.compose.description.blanks import BLANK_KEYS
+from straybit.targets.compose.description.description import KEY, Description, S3Settings
+from straybit.targets.compose.description.reach import describe_reach
+from straybit.targets.compose.drafting import s3_tryout
+from straybit.targets.compose.drafting.backup_jobs import find_backup_jobs
+from straybit.targets.compose.drafting.caller_tryout import CallerTryout
+from straybit.targets.compose.drafting.disk_survey import DiskSurvey
+from straybit.targets.compose.drafting.driver_tryout import DriverTryout, driven_services
+from straybit.targets.compose.drafting.neighbours import Neighbours
+from straybit.targets.compose.drafting.recognition import (
+    RETRY_INTERVAL_S,
+    START_TIMEOUT_S,
+    recognise_nodes,
+)
+from straybit.targets.compose.drafting.seen import (
+    SeenApplication,
+    SeenCluster,
+    TriedCaller,
+    TriedEndpoint,
+    TriedStore,
+    calls_in,
+    find_balancer,
+    known_clusters,
+)
+from straybit.targets.compose.drafting.tryout import CommandTryout
+from straybit.targets.compose.evidence.s3_endpoints import remove_bucket
+from straybit.targets.compose.network.traffic import TEST, link_ends
+from straybit.targets.compose.session import (
+    ProxiedApplication,
+    Say,
+    behind_proxies,
+    read_description,
+)
+from straybit.targets.compose.system.host import ComposeHost
+
+WATCH_S = 5.0
+TRAFFIC_INTERVAL_S = 0.5
+
+
+def watch_application(
+    application: Application, say: Say, *, in_place: bool, may_pause: bool = False
+) -> SeenApplication:
+    """Attach to a copy for a while, or `in_place`. Raises BackendError, ProxyError and TargetError.
+
+    A description that has a file of its own, or the key `copy`, decides that by itself.
+    """
+    description = read_description(application, Description(may_pause=may_pause), say)
+    is_described = application.description_file is not None
+    if in_place and description.copy:
+        raise TargetError("--in-place contradicts `copy: true` in x-straybit. Remove one of them.")
+    is_decided = in_place or is_described or "copy" in (application.model.get(KEY) or ())
+    description = replace_fields(description, copy=description.copy or not is_decided)
+    # Attaching would run the `reset` commands, and looking must not erase any data.
+    harmless = Description(
+        may_restart=description.may_restart,
+        may_damage=description.may_damage,
+        copy_mounts=description.copy_mounts,
+        copy=description.copy,
+        may_pause=description.may_pause,
+        may_call=description.may_call,
+    )
+    if description.copy and description.may_call:
+        say(describe_reach(description.may_call))
+    with (
+        closing(CopyStarters()) as copies,
+        behind_proxies(
+            application,
+            harmless,
+            lambda _: "",
+            say=say,
+            show_progress=say,
+            names_replicas=True,
+            is_draft=True,
+            copies=copies if description.copy else None,
+        ) as session,
+    ):
+        services = session.services
+        services.covers_replicas = True
+        if services.copy is not None:
+            _show_addresses(services, say)
+        host = ComposeHost(services, session.proxies.server, seed=0)
+        with closing(host.s3_endpoints):
+            try:
+                seen = _Watch(session, host, description, say, is_described=is_described).run()
+            finally:
+                remove_bucket(host.s3_endpoints, say, session.disks.outlives_run)
+        if services.copy is not None:
+            seen = replace(seen, gaps=services.copy.find_gaps(), risks=services.copy.risks)
+    return _with_backups(seen, application)
+
+
+def _show_addresses(services: ComposeServices, say: Say) -> None:
+    places = address_variables(services.application.model)
+    for variable, address in copy_addresses(services).items():
+        name, port = places[variable]
+        store = guess_store(services.details[name])
+        scheme = "" if store and store.kind else "http://"
+        say(f"Until init ends, the copy of {name}:{port} is at {scheme}{address}")
+
+
+def _with_backups(seen: SeenApplication, application: Application) -> SeenApplication:
+    """Add what the files say about backups. This runs none of their commands."""
+    model = application.model
+    backed_up = list((model.get(KEY) or {}).get("backups") or ())
+    with suppress(EngineError):  # a service with a profile may need a file that is missing
+        model = application.model_with_profiles()
+    return replace(seen, backed_up=backed_up, backup_jobs=find_backup_jobs(model))
+
+
+class _Watch:
+    """The steps of one look at an application."""
+
+    def __init__(
+        self,
+        session: ProxiedApplication,
+        host: ComposeHost,
+        description: Description,
+        say: Say,
+        *,
+        is_described: bool,
+    ) -> None:
+        self._services = services = session.services
+        self._disks = session.disks
+        self._host = host
+        self._description = description
+        self._say = say
+        say("Looking for programs that straybit knows.")
+        await_first_start(services.application, say)  # a script may only now have begun a server
+        self._matches: dict[str, RoleMatch] = {}
+        self._drivers = DriverTryout(services, self._matches, say, disks=session.disks)
+        self._disks.consult(calls=host.calls, save_points=self._drivers.save_points)
+        self._drafts_stores = not (description.stores or is_described)
+
+    def run(self) -> SeenApplication:
+        with closing(self._drivers):
+            return self._look()
+
+    def _try_nodes(self) -> set[str]:
+        """Find the nodes of known stores, and write to them. Return any that began meanwhile."""
+        nodes = recognise_nodes(self._services)
+        servers = self._servers()
+        self._matches.update({service_of(name): node.match for name, node in nodes.items()})
+        self._tryout = CommandTryout(self._services, nodes, self._description)
+        self._announce_writes()
+        self._tryout.try_data()
+        self._await_stores()
+        self._watch_traffic()
+        self._services.list_processes()
+        return self._servers() - servers
+
+    def _servers(self) -> set[str]:
+        return {name for name, lines in self._services.processes.items() if store_in(lines)}
+
+    def _look(self) -> SeenApplication:
+        if late := self._try_nodes():
+            self._say(f"Looking again, because {', '.join(sorted(late))} started late.")
+            self._try_nodes()
+        s3 = self._try_s3()
+        self._host.learn_links()
+        links = self._links()
+        messages = self._host.links.seen_messages()
+        known = known_clusters(self._matches, links)
+        for cluster in known:
+            self._tryout.try_cluster(cluster)
+        stores, callers = self._try_neighbours(self._try_stores(known))
+        self._host.proxy.reset()
+        self._services.list_processes()
+        seen = SeenApplication(
+            description=self._description,
+            services=list(self._services.application.model["services"]),
+            images=self._images(),
+            nodes=list(map(self._host.node_of, self._services.names)),
+            links=links,
+            messages=messages,
+            known=known,
+            commands=self._tryout.results(),
+            stores=stores,
+            callers=callers,
+            s3=s3,
+            with_healthcheck=self._with_healthcheck(),
+            unkillable=self._unkillable(),
+            processes=self._services.processes,
+            failed=self._services.failed_early,
+        )
+        shown = self._tryout.shown | self._drivers.shown
+        points = self._drivers.save_points()
+        survey = DiskSurvey(self._host, self._disks, shown=shown, save_points=points, say=self._say)
+        return survey.add_to(seen)
+
+    def _announce_writes(self) -> None:
+        by_store = defaultdict(list)
+        for service, match in self._matches.items():
+            by_store[match.store.name, match.store.writes].append(service)
+        for (store, writes), names in by_store.items():
+            self._say(f"Found {store} in {', '.join(sorted(names))}.")
+            if writes:
+                self._say(f"  Trying its commands. They write {writes}; nothing removes that.")
+        if self._description.stores or (
+            self._drafts_stores and driven_services(self._matches, self._matches)
+        ):
+            self._say(
+                "Trying the drivers. They write a few keys or messages, and remove them again."
+            )
+        if self._description.write:
+            self._say("Storing a few ids with your own `write`.")
+        if self._description.commands["traffic"]:
+            self._say("Running your own `traffic`, to see its messages.")
+
+    def _watch_traffic(self) -> None:
+        self._say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
+        deadline = LIVE.now() + WATCH_S
+        while LIVE.now() < deadline:
+            self._tryout.send_traffic()
+            LIVE.pause(TRAFFIC_INTERVAL_S)
+        self._services.forget_finished()
+        for service in sorted(self._matches.keys() - self._images().keys()):
+            raise TargetError(
+                f"{service} has exited without any fault. If attaching has disturbed its start, "
+                "give it a `healthcheck`, which straybit waits for."
+            )
+
+    def _images(self) -> dict[str, str]:
+        services = self._services
+        return {service_of(name): services.details[name].image for name in sorted(services.names)}
+
+    def _links(self) -> dict[str, str]:
+        running = {TEST, *self._images()}
+        used = self._host.used_links().items()
+        return {link: wire for link, wire in used if running.issuperset(link_ends(link))}
+
+    # -- drivers -----------------------------------------------------------------------------------
+
+    def _await_stores(self) -> None:
+        """Only nodes that have found each other show who belongs together."""
+        by_kind = defaultdict(list)
+        for service in driven_services(self._matches, self._matches) if self._drafts_stores else ():
+            by_kind[self._matches[service].store.kind].append(service)
+        for names in by_kind.values():
+            self._drivers.try_data(names)
+        for name, own in self._description.stores.items():
+            self._drivers.try_data(own.nodes, (name, own))
+
+    def _try_stores(self, clusters: Sequence[SeenCluster]) -> list[TriedStore]:
+        if not self._drafts_stores:
+            own = self._description.stores.items()
+            return [self._drivers.try_cluster(store.nodes, (name, store)) for name, store in own]
+        by_cluster = (driven_services(self._matches, cluster.services) for cluster in clusters)
+        return [self._drivers.try_cluster(names) for names in by_cluster if names]
+
+    def _try_neighbours(
+        self, stores: list[TriedStore]
+    ) -> tuple[list[TriedStore], dict[str, TriedCaller]]:
+        """Find the proxies in front of the stores, and then the services that use either."""
+        attachment = self._services.proxies
+        if not (self._drafts_stores and isinstance(attachment, Attachment)):
+            return stores, {}
+        neighbours = Neighbours(self._services, attachment)
+        stores = [self._drivers.try_proxies(store, neighbours) for store in stores]
+        working = [store for store in stores if not store.error]
+        return stores, CallerTryout(neighbours, working, self._host.links, self._say).run()
+
+    # -- S3 ----------------------------------------------------------------------------------------
+
+    def _try_s3(self) -> dict[str, TriedEndpoint]:
+        endpoints = self._host.s3_endpoints
+        tried = {}
+        for service, settings in (self._description.s3 or self._find_s3()).items():
+            candidates = [settings]
+            if (settings.access_key, settings.secret_key) == BLANK_KEYS:
+                behind = [callee for caller, callee in calls_in(self._links()) if caller == service]
+                names = [name for name in (service, *behind) if name in self._matches]
+                servers = {name: self._matches[name] for name in names}
+                candidates = list(s3_tryout.with_known_keys(self._services, settings, servers))
+            if candidates:
+                self._say(f"Uploading through {service}, to the new bucket {endpoints.bucket}.")
+            tried[service] = s3_tryout.try_keys(
+                self._services, endpoints, service=service, blank=settings, candidates=candidates
+            )
+        return tried
+
+    def _find_s3(self) -> dict[str, S3Settings]:
+        """Return the balancer if there is one, or else all services that answer like S3."""
+        if any(match.store.s3_keys is not None for match in self._matches.values()):
+            ask_quietly = partial(self._ask_ports, lambda _: None)
+            LIVE.wait_until(lambda: bool(ask_quietly()), START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
+        found = self._ask_ports(self._say)
+        balancer = find_balancer(found, self._links(), self._images())
+        return {balancer: found[balancer]} if balancer else found
+
+    def _ask_ports(self, say: Say) -> dict[str, S3Settings]:
+        found = {}
+        for service in self._images():
+            match = self._matches.get(service)
+            if match and match.store.s3_keys is None:
+                continue  # it might log the request as an attack
+            if settings := s3_tryout.find_s3_port(self._services, service, say):
+                found[service] = settings
+        return found
+
+    # -- what tests need ---------------------------------------------------------------------------
+
+    def _with_healthcheck(self) -> list[str]:
+        health = ContainerHealth(self._services)
+        checked = filter(health.has_command, self._images())
+        return [name for name in checked if not health.failure_of(name)]
+
+    def _unkillable(self) -> dict[str, str]:
+        reasons = {}
+        for service in self._images():
+            if refusal := self._services.stop_refusal(service):
+                reasons[service] = f"{refusal.reason}. {refusal.advice}"
+        return reasons

@@ -1,0 +1,1 @@
+"""Connect the driver of each known store to the containers of its nodes."""

@@ -1,0 +1,159 @@
+"""The user's own data in a store on containers: surveying it, following it, and watching it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from functools import cached_property
+from typing import Any
+
+from msgspec.structs import replace
+
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.checkers.data.own import name_datasets
+from straybit.chaos.history.survey import Dataset, StoreSurvey
+from straybit.chaos.workload.connections.pool import Connect
+from straybit.stores.catalog import driver_for
+from straybit.stores.node import StoreRun
+from straybit.stores.own_data.contents import DatasetReader
+from straybit.stores.own_data.volatile import VolatileData
+from straybit.stores.own_data.watch import OwnDataWatch
+from straybit.stores.own_data.weakest import copy_weakest
+from straybit.stores.settings import AUTO
+from straybit.stores.weaknesses import quote_setting
+from straybit.targets.announce import announce
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.network.node_names import container_of
+from straybit.targets.compose.store_drivers.driven_survey import describe_gaps
+
+
+class DrivenData:
+    """`survey`, `adapt` and `watch` are for the members of a `Store`."""
+
+    def __init__(
+        self,
+        services: ComposeServices,
+        run: StoreRun[Any],
+        *,
+        ask: Callable[[Collection[str]], StoreSurvey],
+        connect: Connect,
+        ask_original: Callable[[], VolatileData],
+    ) -> None:
+        self._ask_original = ask_original
+        self._services = services
+        self._run = run
+        self._ask = ask
+        self._connect = connect
+        self._last: StoreSurvey | None = None
+        self._seen: dict[str, Dataset] = {}
+        """A dataset that one test has destroyed still counts for the next."""
+        self._announced: set[str] = set()
+        self.gaps: list[str] | None = None
+        """After the first survey, a sentence for the data of the original that is not tested."""
+        self.is_required = False
+        """Whether a trial needs the watch, whatever the description says."""
+
+    def _announce_once(self, line: str) -> None:
+        if line not in self._announced:
+            self._announced.add(line)
+            announce(line)
+
+    @cached_property
+    def _inherited(self) -> VolatileData:
+        return self._ask_original()
+
+    def with_original(self, survey: StoreSurvey) -> StoreSurvey:
+        """Add the datasets that the copy lacks, since the original has them only in memory."""
+        names = {dataset.name for dataset in survey.datasets}
+        if self.gaps is None:  # later, a trial may have lost them
+            self.gaps = list(self._describe_gaps(survey))
+            for line in self.gaps:
+                self._announce_once(line)
+        lost = [dataset for dataset, _ in self._inherited.readings if dataset.name not in names]
+        if not lost:
+            return survey
+        return replace(survey, datasets=(*lost, *survey.datasets), new_dataset=None)
+
+    def _describe_gaps(self, survey: StoreSurvey) -> Iterator[str]:
+        if why := self._inherited.why_unread:
+            yield (
+                f"{survey.name}: straybit could not ask your own container for data that is only "
+                f"in memory ({why}). The copy lacks that."
+            )
+        names = {dataset.name for dataset in survey.datasets}
+        unsaved = [dataset for dataset in self._inherited.other if dataset.name not in names]
+        if unsaved and not (survey.why_no_datasets or survey.has_more_datasets):
+            yield (
+                f"{survey.name}: the copy lacks {name_datasets(unsaved)}, "
+                "which was not on disk when the copy was taken."
+            )
+
+    def survey(self, away: Collection[str] = ()) -> StoreSurvey:
+        """Ask the nodes, and announce what they do not tell."""
+        self._last = survey = self._ask(away)
+        self._seen |= {dataset.name: dataset for dataset in survey.datasets}
+        for gap in () if away else describe_gaps(survey):
+            self._announce_once(gap)
+        return survey
+
+    def adapt(self, stopped: Collection[str]) -> None:
+        """A test keeps its topic if it can, since it may have asked for that topic's leader."""
+        run = self._run
+        stops_all = all(node.name in stopped for node in run.nodes)
+        is_settled = stops_all == run.stops_all and run.topics.current is not None
+        run.stops_all = stops_all
+        node = run.nodes[0]
+        settings = node.settings
+        if is_settled or all(getattr(settings, name) != AUTO for name in settings.followers):
+            return
+        survey = self.survey() if stops_all or self._last is None else self._last
+        earlier = node.settings_in_force
+        run.copied = copy_weakest(
+            settings, self._seen.values(), node_count=len(run.nodes), stops_all=stops_all
+        )
+        if node.settings_in_force != earlier:
+            run.topics.retire()
+        for name, (value, origin) in run.copied.items():
+            if value != getattr(earlier, name):
+                setting = quote_setting(name, str(value).lower())
+                self._announce_once(
+                    f"{survey.name}: for straybit's data, {setting}, as for {origin}."
+                )
+
+    def watch(self, away: Collection[str]) -> OwnDataWatch | None:
+        """Read the datasets of the last survey, if the description asks for that."""
+        settings = self._run.nodes[0].settings
+        driver = driver_for(settings.kind)
+        is_wanted = settings.check_own_data or self.is_required
+        if not (self._last and is_wanted and issubclass(driver, DatasetReader)):
+            return None
+        return OwnDataWatch(
+            self._last,
+            self._run,
+            connect=self._connect,
+            item_noun=driver.item_noun,
+            find_writer=self._find_writer,
+            away=away,
+            inherited=self._inherited.readings,
+            last_outage=lambda node: self._services.last_outages.get(container_of(node)),
+        )
+
+    def _find_writer(self) -> str:
+        """Return who else could write to the store, apart from its own software."""
+        services, description = self._services, self._services.description
+        own = [container_of(node.name) for node in self._run.nodes]
+        software = services.known_store(own[0])
+        others = [
+            name
+            for name in services.names
+            if name not in own and (software is None or services.known_store(name) is not software)
+        ]
+        if others:
+            likeliest = min(others, key=lambda name: services.known_store(name) is not None)
+            return f"another service, such as {service_of(likeliest)},"
+        if any(services.details[name].host_config.port_bindings for name in own):
+            return "a client of its published port"
+        if any(map(services.routes.is_given_out, own)):
+            return "a client of the test"
+        if description.traffic or description.reset or description.write or description.put:
+            return "a command of the description"
+        return ""

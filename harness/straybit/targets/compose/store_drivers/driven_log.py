@@ -1,0 +1,156 @@
+"""The replication log of a known store: its driver acts, and its nodes' output is the evidence."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.chaos.checkers.validity import describe_missing_logs
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.history.full_copy import OUTRUN, LoggedLine
+from straybit.chaos.workload.connections.replication import ReplicationLog
+from straybit.chaos.workload.connections.store import Store
+from straybit.stores.capabilities import LogDriver
+from straybit.stores.facts import FullCopyFacts
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.network.node_names import container_of
+
+
+class _Postponement(NamedTuple):
+    """A line in which a node has put off trimming its log, and the log's end when it was read."""
+
+    line: str = ""
+    log_end: int = 0
+
+
+class DrivenLog(ReplicationLog):
+    """See ReplicationLog. The cluster `is_temporary` if straybit removes it after the run."""
+
+    def __init__(
+        self, store: Store, facts: FullCopyFacts, *, services: ComposeServices, is_temporary: bool
+    ) -> None:
+        self.clients = facts.clients
+        self.max_in_flight = facts.max_in_flight
+        self.advice = f"To make the log shorter, {facts.advice}."
+        if facts.dropped:
+            self.advice += " The nodes must also log to their output, at the default level."
+        self._store = store
+        self._facts = facts
+        self._services = services
+        self._is_temporary = is_temporary
+        self._postponements: dict[tuple[str, int], _Postponement] = {}
+        """The latest one, by node and by the position that is to be dropped."""
+
+    @contextmanager
+    def _driver(self, node: str) -> Iterator[LogDriver]:
+        with self._store.connection(node) as connection:
+            yield LogDriver.of(connection)
+
+    def require_possible(self, away: Collection[str]) -> None:
+        """See ReplicationLog."""
+        if self._facts.refusal and not self._is_temporary:
+            raise UnsupportedError(
+                f"outrun_log may leave {', '.join(away)} behind for good, so it needs containers "
+                "and volumes that straybit has created. Set a new COMPOSE_PROJECT_NAME"
+            )
+        witnesses = self._store.nodes if self._facts.dropped else away
+        without_log = self._services.without_log()
+        if missing := [node for node in witnesses if container_of(node) in without_log]:
+            raise UnsupportedError(describe_missing_logs(OUTRUN, missing))
+
+    def why_not_drafted(self) -> str:
+        """Return why a test would be slow or have no verdict, or an empty string."""
+        facts = self._facts
+        try:
+            for node in self._store.nodes:
+                if not (lines := self._search(node, facts.greeting)):
+                    return f"the output of {node} lacks the lines that would prove one"
+                if self._size(node, greeting=lines[-1][1]) > facts.quick_size:
+                    return f"trial.outrun_log() may take over a minute, unless you {facts.advice}"
+        except OSError as error:
+            return f"the size of its log is not known: {error}"
+        return ""
+
+    def _size(self, node: str, *, greeting: re.Match[str]) -> int:
+        with self._driver(node) as driver:
+            if driver.window_end() is not None:
+                return self._window_size(node)
+            return driver.log_size() or int(greeting.groupdict().get("size", 0))
+
+    def _window_size(self, node: str) -> int:
+        """Return what the node logged at its start. Too small a default leads to no verdict."""
+        lines = self._search(node, self._facts.window) if self._facts.window else []
+        return int(lines[-1][1]["size"]) if lines else self._facts.default_window
+
+    def disconnect(self, node: str, away: Collection[str]) -> None:
+        """See ReplicationLog."""
+        hosts = {host for one in away for host in self._services.routes.hosts_of(container_of(one))}
+        with self._driver(node) as driver:
+            driver.drop_replicas(hosts)
+
+    def end(self, leader: str) -> int:
+        """See ReplicationLog."""
+        with self._driver(leader) as driver:
+            return driver.log_end()
+
+    def write_filler(self, leader: str) -> int:
+        """See ReplicationLog."""
+        with self._driver(leader) as driver:
+            return driver.write_filler()
+
+    def trim(self, node: str) -> None:
+        """See ReplicationLog."""
+        with self._driver(node) as driver:
+            driver.trim_log()
+
+    def has_dropped(self, node: str, position: int) -> bool:
+        """See ReplicationLog. Lines from before a restored disk may name later positions."""
+        with self._driver(node) as driver:
+            if (end := driver.window_end()) is not None:
+                kept_until = self._find_postponement(node, position, driver).log_end
+                return end - self._window_size(node) > position and end > kept_until
+            if not self._facts.dropped:
+                return driver.has_dropped(position)
+        lines = self._search(node, f"{self._facts.dropped}|{self._facts.greeting}")
+        return bool(lines) and int(lines[-1][1]["position"] or 0) > position
+
+    def _find_postponement(self, node: str, position: int, driver: LogDriver) -> _Postponement:
+        """The node has trimmed its log again once the window has passed the result's `log_end`."""
+        latest = self._postponements.get((node, position), _Postponement())
+        lines = self._search(node, self._facts.postponed) if self._facts.postponed else []
+        if lines and (line := lines[-1][1].string) != latest.line:
+            latest = self._postponements[node, position] = _Postponement(line, driver.log_end())
+        return latest
+
+    def remove_filler(self, leader: str) -> None:
+        """See ReplicationLog."""
+        with self._driver(leader) as driver:
+            driver.remove_filler()
+
+    def find_receipt(self, node: str, *, since: float) -> LoggedLine | None:
+        """See ReplicationLog."""
+        return self._latest(node, self._facts.receipt, since)
+
+    def find_refusal(self, node: str, *, since: float) -> LoggedLine | None:
+        """See ReplicationLog."""
+        return self._latest(node, self._facts.refusal, since) if self._facts.refusal else None
+
+    def _latest(self, node: str, pattern: str, since: float) -> LoggedLine | None:
+        lines = [LoggedLine(at, match[0]) for at, match in self._search(node, pattern)]
+        return lines[-1] if lines and lines[-1].at >= since else None
+
+    def _search(self, node: str, pattern: str) -> list[tuple[float, re.Match[str]]]:
+        """Return the matches in the last lines of a node's output, each with its time."""
+        try:
+            output = self._services.log(container_of(node))
+        except BackendError as error:
+            raise OSError(str(error)) from None
+        matches = []
+        for logged_at, line in output:
+            if match := re.search(pattern, line):
+                matches.append((min(self._services.clock.from_unix(logged_at), LIVE.now()), match))
+        return matches
