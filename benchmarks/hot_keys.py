@@ -12,6 +12,7 @@ import msgspec
 from straybit.chaos.checkers.keys.promises import check_promises
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.operations import (
+    DataModel,
     Delete,
     Get,
     Operation,
@@ -73,8 +74,8 @@ def measure(count: int) -> None:
     log = []
     for first in range(0, count, OPERATIONS_PER_KEY):
         log += operations_of(make_hot_key(0, first), first, dice)
-    layout = StoreLayout(writers=NODES, readers=NODES, last_audit=0)
-    history = TrialHistory(budgets={"recovered": 5}, log=log, hot_keys=[layout], ended=count / 100)
+    layout = StoreLayout(model=DataModel.MIXED, writers=NODES, readers=NODES, last_audit=0)
+    history = TrialHistory(budgets={"recovered": 5}, log=log, workloads=[layout], ended=count / 100)
 
     began = time.process_time()
     judge_history(history)

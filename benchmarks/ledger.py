@@ -69,7 +69,7 @@ def make_history(count: int) -> TrialHistory:
     store = StoreLayout(writers=NODES, readers=NODES, replicas=NODES, last_audit=count + 1)
     fault = FaultPeriod(name="Isolate('n1')", began=0, ended=end, receipts=("dropped",))
     return TrialHistory(
-        budgets={"recovered": 5}, faults=[fault], log=log, stores=[store], ended=end
+        budgets={"recovered": 5}, faults=[fault], log=log, workloads=[store], ended=end
     )
 
 

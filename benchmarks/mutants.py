@@ -30,36 +30,36 @@ from defects import Defect
 from noticed import Project, Runner
 
 REFERENCE = ("alarms", "beliefs", "cluster", "control", "inspector", "probe", "receivers")
-REFERENCE += ("bit_rot", "trial_logs", "restore", "restore_plan", "system", "traffic")
+REFERENCE += ("object_rot", "trial_logs", "restore", "restore_plan", "system", "traffic")
+DECIDES = (
+    "*.py",
+    "journal/*.py",
+    *(f"chaos/{name}/**/*.py" for name in ("checkers", "history", "storm", "trial", "workload")),
+    *(f"chaos/{name}.py" for name in ("errors", "slow_motion", "steady", "unjudged")),
+    *(f"chaos/faults/{name}.py" for name in ("fault", "*flip*", "link_fault")),
+    "stores/own_data/*.py",
+    *(f"engine/experiment/{name}.py" for name in ("confirm", "loop", "trials")),
+    *(f"targets/reference/{name}.py" for name in REFERENCE),
+    "search/campaign/*.py",
+    *(f"search/campaign/reference/{name}.py" for name in ("agreement", "player")),
+    *(f"search/checksum_map/{name}.py" for name in ("*judge", "verdicts")),
+    "search/ledger*.py",
+    "search/scenarios/**/*.py",
+    "apps/*/*judge.py",
+    "apps/*/rules/*.py",
+)
+"""Patterns below `harness/straybit`."""
 STRAYBIT = Project(
     root=Path(__file__).parents[1],
-    decides=(
-        *(
-            "harness/straybit/*.py",
-            "harness/straybit/journal/*.py",
-            "harness/straybit/chaos/trial/*.py",
-        ),
-        "harness/straybit/chaos/history/*.py",
-        *(f"harness/straybit/chaos/{name}.py" for name in ("errors", "slow_motion", "steady")),
-        *(f"harness/straybit/chaos/faults/{name}.py" for name in ("fault", "*flip*", "link_fault")),
-        *("harness/straybit/chaos/checkers/*.py", "harness/straybit/chaos/unjudged.py"),
-        *("harness/straybit/chaos/workload/**/*.py", "harness/straybit/search/campaign/*.py"),
-        "harness/straybit/search/ledger*.py",
-        *("harness/straybit/search/scenarios/*.py", "harness/straybit/search/scenarios/*/*.py"),
-        *(
-            f"harness/straybit/engine/experiment/{name}.py"
-            for name in ("confirm", "loop", "trials")
-        ),
-        *(f"harness/straybit/targets/reference/{name}.py" for name in REFERENCE),
-        *(
-            f"harness/straybit/search/campaign/reference/{name}.py"
-            for name in ("agreement", "player")
-        ),
-    ),
+    decides=tuple(f"harness/straybit/{pattern}" for pattern in DECIDES),
     leaves_out=r"/(__init__|map_page|map_words|old_botocore|testing|executors|worker)\.py$",
     tests=(
         *(f"tests/unit/test_{name}.py" for name in ("outcome", "stats")),
         "tests/unit/chaos",
+        "tests/planted",
+        "tests/stores/test_recordings.py",
+        "tests/unit/stores/test_own_data.py",
+        *("tests/unit/apps", "tests/unit/search/checksum_map"),
         "tests/unit/engine/experiment",
         "tests/unit/search/systems/test_settle.py",
         "tests/unit/journal",
@@ -106,7 +106,11 @@ def main() -> None:
     began = time.monotonic()
     project = msgspec.structs.replace(STRAYBIT, tests=tuple(asked.tests) or STRAYBIT.tests)
     listed = equivalent(EQUIVALENT.read_text())
-    found = project.defects(asked.only)
+    try:
+        found = project.defects(asked.only)
+    except ValueError as error:
+        print(error, file=sys.stderr)
+        sys.exit(2)
     drawn = found if asked.all else draw(found, asked.seed, asked.count)
     tried = [defect for defect in drawn if str(defect) not in listed]
     known = [defect for defect in project.defects() if str(defect) == project.known]

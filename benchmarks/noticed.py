@@ -83,17 +83,20 @@ class Project(msgspec.Struct, frozen=True):
     leaves_out: str = "$^"
 
     def modules(self) -> list[str]:
-        """Return their paths below `root`."""
-        found = {
-            path.relative_to(self.root).as_posix()
-            for each in self.decides
-            for path in self.root.glob(each)
-        }
+        """Return their paths below `root`. Raises ValueError for a pattern that matches nothing."""
+        found: set[str] = set()
+        for pattern in self.decides:
+            paths = [path.relative_to(self.root).as_posix() for path in self.root.glob(pattern)]
+            if not paths:
+                raise ValueError(f"no module matches {pattern}")
+            found.update(paths)
         return sorted(path for path in found if not re.search(self.leaves_out, path))
 
     def defects(self, only: str = "") -> list[Defect]:
-        """Return every defect of the modules whose path matches `only`."""
+        """Return every defect of the modules whose path matches `only`. Raises ValueError."""
         paths = [path for path in self.modules() if re.search(only, path)]
+        if not paths:
+            raise ValueError(f"no module that decides a verdict matches {only}")
         return [
             defect for path in paths for defect in defects_in(path, (self.root / path).read_bytes())
         ]

@@ -51,7 +51,7 @@ def history_of_a_power_failure():
     return TrialHistory(
         budgets=budgets_with({}),
         faults=faults,
-        stores=[store],
+        workloads=[store],
         log=puts + reads,
         reverted=5,
         recovery=RecoveryStart(began=5, ended=5),

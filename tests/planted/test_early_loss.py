@@ -6,9 +6,12 @@ import pytest
 
 from straybit import InvalidTrial, Kill, Storm, TrialFailed
 from straybit.chaos.cluster import with_workload
-from straybit.chaos.errors import TargetError
+from straybit.chaos.errors import Retry, TargetError
+from straybit.chaos.history.records import MachineLoad
+from straybit.chaos.history.survey import NodeSurvey, StoreSurvey
+from straybit.chaos.workload.once.rehearsal import KeyRehearsal
 
-from .memory import NODES, as_workload, replicas
+from .memory import NODES, as_workload, replicas, store_of
 
 
 def drop_write(nodes, number):
@@ -97,3 +100,60 @@ def test_a_shard_that_cannot_be_read_has_lost_nothing(simulated):
     with pytest.raises(TargetError, match="no read shows 14 of 42 .* division by zero"):
         with as_clients(simulated, nodes):
             pass
+
+
+@pytest.fixture
+def with_stopped_replica(simulated):
+    """A store whose third node has stopped replicating, without a fault that could be blamed."""
+    nodes = replicas(simulated.clock)
+    with as_workload(simulated, nodes):
+        simulated.trial(Kill("gossip-1")).play()
+        nodes[2].is_read_only = True
+        for node in nodes:
+            node.followers = nodes[:2]
+        yield
+
+
+@pytest.mark.usefixtures("with_stopped_replica")
+def test_a_replica_that_has_stopped_between_two_trials_fails_the_next(simulated):
+    """It lacks acknowledged writes, and nothing excuses that."""
+    message = "gossip-3 no longer shows new writes, although no fault is active: after 15 s"
+    with pytest.raises(TrialFailed, match=message), simulated.trial(Kill("gossip-1")):
+        pytest.fail("the trial has begun")
+
+
+@pytest.mark.usefixtures("with_stopped_replica")
+def test_only_a_measured_load_excuses_a_stopped_replica(simulated, monkeypatch):
+    """The trial can then be repeated."""
+    load = MachineLoad(excuse="other programs took 90 % of the processors")
+    monkeypatch.setattr("straybit.chaos.trial.phases.load_of", lambda _: load)
+    with pytest.raises(InvalidTrial, match="took 90 %.*gossip-3 no longer shows") as invalid:
+        simulated.trial(Kill("gossip-1")).play()
+    assert invalid.value.retry is Retry.SLOWER
+
+
+def test_reads_that_show_no_new_write_anywhere_are_no_failure(simulated):
+    """A `read` with a limit would do that. The trial had no flip, so it names none."""
+    nodes = replicas(simulated.clock)
+    with as_workload(simulated, nodes):
+        for node in nodes:
+            node.read = lambda _: {}
+        with pytest.raises(InvalidTrial, match="not steady before the fault"):
+            simulated.trial(Kill("gossip-1")).play()
+
+
+def test_a_first_try_names_the_filter_of_a_replica_without_writes(simulated):
+    """`init` shows this line. Only the source knows that it logs one database."""
+    nodes = replicas(simulated.clock)
+    nodes[2].is_read_only = True
+    for node in nodes:
+        node.followers = nodes[:2]
+    told = {
+        "gossip-1": NodeSurvey(filters=("binlog_do_db=shop",)),
+        "gossip-3": NodeSurvey(follows="gossip-1"),
+    }
+    store = store_of(nodes, survey=lambda _: StoreSurvey(name="db", nodes=told))
+    assert KeyRehearsal(store, simulated.clock).show_values(2).problem == (
+        "gossip-3 shows no write: gossip-1 filters the replication with binlog_do_db=shop. "
+        "Set `database` to one that is replicated"
+    )

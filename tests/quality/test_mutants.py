@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import msgspec
 import mutants
 import pytest
 from defects import defects_in
@@ -71,6 +72,23 @@ def test_every_defect_in_our_own_modules_compiles(defects):
     assert draw(defects, 1, 5) == draw(defects, 1, 5) != draw(defects, 2, 5)
     assert STRAYBIT.known in map(str, defects)
     assert [test for test in STRAYBIT.tests if not (STRAYBIT.root / test).exists()] == []
+
+
+def test_every_checker_is_among_the_modules():
+    """That includes those in folders, which judge the data."""
+    checkers = STRAYBIT.root.glob("harness/straybit/chaos/checkers/**/[a-z]*.py")
+    paths = {path.relative_to(STRAYBIT.root).as_posix() for path in checkers}
+    assert "harness/straybit/chaos/checkers/keys/harm.py" in paths
+    assert paths <= set(STRAYBIT.modules())
+
+
+def test_a_pattern_that_matches_nothing_is_an_error():
+    """A module that has moved would otherwise drop out unnoticed."""
+    moved = msgspec.structs.replace(STRAYBIT, decides=(*STRAYBIT.decides, "harness/gone.py"))
+    with pytest.raises(ValueError, match="no module matches harness/gone.py"):
+        moved.modules()
+    with pytest.raises(ValueError, match="matches gone"):
+        STRAYBIT.defects("gone")
 
 
 def test_a_defect_is_listed_as_it_is_printed():

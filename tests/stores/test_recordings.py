@@ -6,7 +6,14 @@ import shutil
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
+from straybit.chaos.checkers.culprits import nodes_behind
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.dependents import find_failed_dependent
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.checkers.symptoms import symptoms_of
 from straybit.chaos.history.operations import Put
 
 from ._recording.context import Expectation, TrialContext
@@ -44,6 +51,41 @@ each_store = pytest.mark.parametrize("store", sorted(STORES.glob("[a-z]*/")), id
 def test_a_history_is_judged_as_it_was_live(recording):
     """That covers the status, the outcomes, the failure, its cause and remedy, and the row."""
     assert recording.judge() == recording.text_file.read_text(), REWRITE
+
+
+def conclusions_of(history):
+    findings = TrialFindings(history)
+    record = judge_history(history)
+    return {
+        "outcome": (record.outcome, record.decided_by),
+        "recovery": (findings.recovery.at_least_s, findings.recovery.at_most_s),
+        "symptoms": [len(symptoms_of(history, period)) for period in history.periods],
+        "culprits": {risk: nodes_behind(findings, risk) for risk in Risk},
+        "dependents": {risk: find_failed_dependent(history, risk) for risk in Risk},
+    }
+
+
+def reworded(history, sentence):
+    """Return the history with this sentence for every problem that a probe has found."""
+
+    def reword(result):
+        return replace(
+            result, failures=tuple(replace(p, sentence=sentence) for p in result.failures)
+        )
+
+    probes = [replace(one, results=tuple(map(reword, one.results))) for one in history.probes]
+    return replace(history, probes=probes)
+
+
+@each_store
+def test_no_wording_of_a_probe_decides_anything(store):
+    """One new sentence names nobody, and the other begins with a node, and names all."""
+    for recording in recordings_of(store):
+        for history in recording.read_histories():
+            nodes = [node for layout in history.workloads for node in layout.writers]
+            expected = conclusions_of(history)
+            for sentence in ("it failed", f"{' '.join(reversed(nodes))} failed"):
+                assert conclusions_of(reworded(history, sentence)) == expected, id_of(recording)
 
 
 @each_store

@@ -4,6 +4,7 @@ import random
 
 from straybit.chaos.checkers.keys.promises import check_linearizability
 from straybit.chaos.history.operations import (
+    DataModel,
     Delete,
     Get,
     Operation,
@@ -69,7 +70,8 @@ def in_order(drafts):
 
 def history_of(operations):
     """Return a trial without a fault."""
-    return TrialHistory(budgets={}, log=operations, hot_keys=[StoreLayout(readers=("a",))])
+    layout = StoreLayout(model=DataModel.MIXED, readers=("a",))
+    return TrialHistory(budgets={}, log=operations, workloads=[layout])
 
 
 def is_legal(operations):

@@ -543,6 +543,57 @@ def test_a_command_is_checked_without_the_reference_cluster_and_docker():
     assert subprocess.check_output([sys.executable, "-c", script], text=True) == "set()\n"
 
 
+NOT_FOR_COMPOSE = (
+    "straybit.apps",
+    "straybit.search",
+    "straybit.targets.reference",
+    "straybit_nodes",
+)
+DECLARES_OPTIONS = "straybit.apps.scan.pytest.options"
+ON_COMPOSE = """
+import importlib, sys, pytest
+for name in sys.argv[1:]:
+    importlib.import_module(name)
+pytest.main(["-q", "--straybit-target=compose.yaml"])
+print(*sys.modules, file=sys.stderr)
+"""
+
+
+def loaded_by_a_run(folder: Path, modules: Collection[str]) -> set[str]:
+    """Import these, run a test on a compose file, and return what that has loaded needlessly.
+
+    The run gets as far as asking for an engine. `modules` stand for the rest of it.
+    """
+    (folder / "compose.yaml").write_text("services: {db: {image: redis}}")
+    (folder / "test_it.py").write_text("from straybit import Kill\ndef test_it(cluster): pass")
+    run = subprocess.run(
+        [sys.executable, "-c", ON_COMPOSE, *modules],
+        cwd=folder,
+        env={"DOCKER_HOST": f"unix://{folder}/none.sock"},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert "straybit_target: " in run.stdout
+    loaded = {name for name in run.stderr.split() if is_in(name, *NOT_FOR_COMPOSE)}
+    return {name for name in loaded if not is_in(DECLARES_OPTIONS, name)}
+
+
+@pytest.mark.slow
+def test_a_run_on_a_compose_file_imports_no_feature_and_not_the_model(tmp_path):
+    """That includes `init`, and every module that a test may need later."""
+    parts = ("chaos", "stores", "report", "pytest_plugin", "targets.compose", "cli.init")
+    modules = set(sources_in(*(f"straybit.{part}" for part in parts)))
+    assert loaded_by_a_run(tmp_path, modules - {"straybit.pytest_plugin.model"}) == set()
+
+
+@pytest.mark.slow
+def test_a_run_that_imports_the_model_is_found(tmp_path):
+    """The one module that the test above leaves out does."""
+    loaded = loaded_by_a_run(tmp_path, ["straybit.pytest_plugin.model"])
+    assert "straybit.targets.reference.cluster" in loaded
+
+
 def test_the_table_of_exports_names_where_each_class_is_defined():
     """A storm relies on that for the imports of the test that it prints."""
     assert sorted(MODULE_OF) == sorted(straybit.__all__)

@@ -64,6 +64,10 @@ class EarlyLossError(LateHarmError):
     """A store has lost acknowledged writes before the faults of a trial began."""
 
 
+class LaggingReplicaError(EarlyLossError):
+    """Before those faults, a replica lacks writes that others show. Only load can excuse that."""
+
+
 class CommandError(TrialFailed):
     """A command of `cluster.exec` has failed or timed out. The message quotes its output."""
 

@@ -7,7 +7,8 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Protocol
 
 from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.history.records import SentOn, TrialHistory
+from straybit.chaos.history.problems import Problem, reported
+from straybit.chaos.history.records import STEADY_PROBE, SentOn, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
@@ -29,7 +30,7 @@ class HealthProbe:
     """One way to find out whether a system works, such as an upload or the health commands."""
 
     name: str
-    run: HealthCheck
+    run: Callable[[], Iterable[Problem]]
     _: KW_ONLY
     overwrites: bool = False
     """Whether it writes what the state shows. It then runs only if the state is right."""
@@ -38,8 +39,16 @@ class HealthProbe:
 
     One that only reports the fault itself would make any recovery look instant.
     """
-    caller: str = ""
-    """The proxy or application that it asks. Such a probe runs only if the stores work."""
+    dependent: str = ""
+    """The service that it asks, if that can only work while the stores do.
+
+    Such a probe runs after all others have passed; see `checkers/dependents.py`.
+    """
+
+    @classmethod
+    def of_user(cls, name: str, check: HealthCheck) -> HealthProbe:
+        """Return the probe of a user's function, which reports in its own words."""
+        return cls(name, lambda: reported(check()))
 
 
 class Tracer(Protocol):
@@ -101,16 +110,13 @@ class InstrumentedSystem(System):
         """Read the S3 objects that have got bit rot, and return the digests of the bad copies."""
         return ()
 
-    def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
+    def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
         """Return the probes, the quickest first.
 
         `is_disrupted` asks for those that notice the loss of a node or a link.
+        The stores have worked from the time `since`, so what a dependent did earlier is no proof.
         """
-        return [HealthProbe("steady()", self.steady)]
-
-    def caller_probes(self, since: float) -> Sequence[HealthProbe]:
-        """Return one for each service of the application. Its stores have worked from `since`."""
-        return ()
+        return [HealthProbe.of_user(STEADY_PROBE, self.steady)]
 
     def find_dead(self, since: float) -> Sequence[str]:
         """Return the nodes that have exited by themselves since then, and that nothing restarts."""

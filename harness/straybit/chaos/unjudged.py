@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.fault import FaultLog
+from straybit.chaos.history.problems import Problem, ProblemKind, reported
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.trial.observer import Checkpoint, Observer
@@ -65,10 +66,17 @@ class UnjudgedFaults:
     def _repair_probes(self, system: InstrumentedSystem) -> list[HealthProbe]:
         """A user's nodes may work without one that is still down. The model's probes notice."""
 
-        def unrepaired() -> list[str]:
-            outages = [fault for fault in self._log.active if fault.is_outage]
-            lines = [f"{fault.description} has not ended" for fault in outages]
-            return list(system.backend.away()) or lines
+        def unrepaired() -> list[Problem]:
+            # The released `Backend` only has lines.
+            return reported(system.backend.away()) or [
+                Problem(
+                    ProblemKind.DOWN,
+                    f"{fault.description} has not ended",
+                    peers=tuple(fault.services),
+                )
+                for fault in self._log.active
+                if fault.is_outage
+            ]
 
         if system.is_own or system.has_tests_own_probe:
             return []

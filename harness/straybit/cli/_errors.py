@@ -11,14 +11,12 @@ import click
 from straybit.backends import BackendError
 from straybit.chaos.errors import TargetError
 from straybit.disk import explain_full_disk
-from straybit.search.campaign.executors import ExecutorError
-from straybit.search.campaign.store import StoreError
+from straybit.inputs.errors import UserError
 
 _USER_ERRORS = (
     BackendError,
     TargetError,
-    ExecutorError,
-    StoreError,
+    UserError,
     ValueError,
     OSError,
     sqlite3.Error,

@@ -14,7 +14,7 @@ from straybit.chaos.checkers.objects import all_answers
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.history import records
 from straybit.chaos.history.file import read_as_stored
-from straybit.chaos.history.operations import Operation, Origin, Status
+from straybit.chaos.history.operations import DataModel, Operation, Origin, Status
 from straybit.old_files.histories import TrialHistory, shared_members, upgraded
 from straybit.old_files.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 
@@ -54,7 +54,7 @@ def as_released(history: records.TrialHistory) -> TrialHistory:
 
 def _other_requests(history: records.TrialHistory) -> list[Operation]:
     """Return the requests that neither `data` nor `operations` can stand for."""
-    topics = {topic.name for topic in history.topics}
+    topics = {topic.name for topic in history.layouts_of(DataModel.MESSAGES)}
     return [
         operation
         for operation in history.log
@@ -70,7 +70,7 @@ def _as_current(history: records.TrialHistory) -> records.TrialHistory:
         return current
     original = history.original
     return msgspec.structs.replace(
-        current, log=original.log, stores=original.stores, answers=original.answers
+        current, log=original.log, workloads=original.workloads, answers=original.answers
     )
 
 

@@ -355,7 +355,7 @@ class Suite(JournalRecord, frozen=True, kw_only=True):
     repeats: dict[str, str] = {}
     """For each id that pytest-repeat has made, the id without the number of the repetition."""
     target_crc: int | None = None
-    """The checksum of the file that `--straybit-target` names. Many projects use the same name."""
+    """The checksum of the files behind `--straybit-target`. Many projects use the same names."""
 
 
 class SuiteTestStarted(JournalRecord, frozen=True, kw_only=True):

@@ -13,7 +13,15 @@ from typing import Any
 import msgspec
 
 from straybit.chaos.history import records
-from straybit.chaos.history.operations import List, Operation, Put, Status, StoreLayout, TrialStage
+from straybit.chaos.history.operations import (
+    DataModel,
+    List,
+    Operation,
+    Put,
+    Status,
+    StoreLayout,
+    TrialStage,
+)
 from straybit.chaos.history.records import ClientAnswer
 from straybit.old_files.store_records import DataRead, DataWrite, StoreHistory
 
@@ -48,7 +56,10 @@ def upgraded(history: records.TrialHistory) -> records.TrialHistory:
             layout.name += f" {len(stores) + 1}"
         stores.append(layout)
         log += _operations_of(store, layout)
-    members.update(schema=records.SCHEMA, log=log, stores=stores, answers=history.operations)
+    others = [layout for layout in history.workloads if layout.model is not DataModel.ONCE]
+    members.update(
+        schema=records.SCHEMA, log=log, workloads=[*stores, *others], answers=history.operations
+    )
     return records.TrialHistory(**members)
 
 

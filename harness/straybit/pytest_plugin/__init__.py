@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import ExitStack, closing
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
     from straybit.engine.capture.proxy_links import ProxyLinks
     from straybit.target import System, Target
     from straybit.targets.compose.target import Compose
+    from straybit.targets.pool import Pool
     from straybit.targets.reference import Topology
-    from straybit.targets.reference.clusters import Clusters
 
 FLAGS = (
     ("check", "Repeat passing tests, flipping one bit of their network traffic each time."),
@@ -391,12 +391,12 @@ def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str
 
 
 @pytest.fixture(scope="session")
-def straybit_systems() -> Iterator[Clusters]:
+def straybit_systems() -> Iterator[Pool]:
     """The running system of this session. It is kept while tests ask for the same one."""
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - as above
-    from straybit.targets.reference.clusters import Clusters  # noqa: PLC0415 - as above
+    from straybit.targets.pool import Pool  # noqa: PLC0415 - as above
 
-    with closing(Clusters()) as systems:
+    with closing(Pool()) as systems:
         yield systems
         starting.late_harm_of(systems).check(unless_recent=True)
 
@@ -404,7 +404,7 @@ def straybit_systems() -> Iterator[Clusters]:
 @pytest.fixture
 def cluster(
     request: pytest.FixtureRequest,
-    straybit_systems: Clusters,
+    straybit_systems: Pool,
     straybit_target: Topology | Target | Compose,
     straybit_backend: str,
     straybit_defences: str,
@@ -422,11 +422,8 @@ def cluster(
     from straybit.chaos.trial.budgets import format_budgets  # noqa: PLC0415 - as above
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - imported only if the fixture is used
     from straybit.pytest_plugin.evidence import watch_test  # noqa: PLC0415 - as above
-    from straybit.pytest_plugin.speed import find_speed  # noqa: PLC0415 - as above
     from straybit.report.facts import OWN_DEFENCES  # noqa: PLC0415 - as above
-    from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
-    from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
-    from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
+    from straybit.targets.kinds import is_model  # noqa: PLC0415 - as above
 
     workers.refuse_shared_application(request.node, straybit_target)
     starting.advise_pytest_options(request)
@@ -448,32 +445,15 @@ def cluster(
 
     running: Cluster
     system: System
-    if isinstance(straybit_target, Topology):
-        tries.speed = find_speed(request.config, straybit_backend, straybit_slow_motion)
-        test.pace = tries.speed.factor
-        if tries.speed.factor > 1:
-            test.options["slow-motion"] = str(tries.speed.factor)
-        running = starting.get_cluster(
-            straybit_systems,
-            straybit_target,
-            straybit_backend,
-            straybit_defences,
-            straybit_seed,
-            tries,
-        )
-        system = ClusterSystem(
-            running, traffic=starting.adapt_traffic(straybit_workload), steady=straybit_steady
-        )
-        running.use_system(system)
-        test.folder = running.folder
-        test.about = {
-            **describe_cluster(running.topology, running.defences),
-            "backend": running.backend,
-        }
+    if is_model(straybit_target):
+        from straybit.pytest_plugin.model import start_model  # noqa: PLC0415 - only for the model
+
+        running, system = start_model(request, test, straybit_systems, straybit_target)
     else:
         from straybit.targets.cluster import Overrides, cluster_of  # noqa: PLC0415 - slow, and only for other targets
 
-        is_named = straybit_target is request.config.stash.get(NAMED_TARGET, None)
+        target = cast("Target | Compose", straybit_target)
+        is_named = target is request.config.stash.get(NAMED_TARGET, None)
         name = locate_target(request.config, setting(request.config, "target")) if is_named else ""
         changed = _changed_settings(defences=straybit_defences, backend=straybit_backend)
         if str(straybit_slow_motion) not in ("auto", "1"):
@@ -481,24 +461,26 @@ def cluster(
         starting.check_model_settings(request.config, changed, is_named=is_named)
         system = starting.get_system(
             straybit_systems,
-            straybit_target,
+            target,
             name,
             straybit_seed,
             item=request.node,
         )
-        running = cluster_of(
-            system,
-            Overrides(workload=starting.adapt_traffic(straybit_workload), steady=straybit_steady),
+        overrides = Overrides(
+            workload=starting.adapt_traffic(straybit_workload),
+            steady=straybit_steady,
+            has_clients=straybit_clients is not None and max_writes > 0,
         )
+        running = cluster_of(system, overrides)
         if not is_named:
-            starting.forget_faults_with_test(request, straybit_target, straybit_systems)
+            starting.forget_faults_with_test(request, target, straybit_systems)
         has_overrides = straybit_workload is not None or straybit_steady is not None
         test.needs_pytest = has_overrides or starting.needs_pytest_path(request.config, name)
         test.about = {"backend": "", "defended": OWN_DEFENCES}
         starting.describe_host(test, system.backend)
+        tries.watch = starting.watch_for_starvation(system, running)
 
     tries.trials = _begin_trials(test, system, request, straybit_budgets, pool=straybit_systems)
-    tries.watch = starting.watch_for_starvation(system, running)
     with (
         starting.keeping_copy(system, test, is_wanted=is_on(request.config, "keep-copy")),
         starting.restoring(running, test),
@@ -524,7 +506,7 @@ def _begin_trials(
     request: pytest.FixtureRequest,
     budgets: dict[str, float],
     *,
-    pool: Clusters,
+    pool: Pool,
 ) -> Trials:
     """Give a system the trials of a new test, whose failures wait for `expect_outcome`."""
     from straybit.chaos.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from straybit.backends.target_host import TargetHost
 from straybit.journal.service_lines import ServiceLine
 from straybit.report.pytest_run import format_log, read_logs
 from straybit.report.suite.logs import LogFiles
 from straybit.target import Backend
-from straybit.targets.reference.cluster import ReferenceCluster
 
 if TYPE_CHECKING:
     from straybit.targets.compose.system.host import ComposeHost
@@ -39,7 +39,7 @@ class LogReader:
 
 def _compose_host(backend: Backend | None) -> ComposeHost | None:
     """Return the backend if it runs a compose file."""
-    if isinstance(backend, ReferenceCluster):
+    if not isinstance(backend, TargetHost):
         return None
     from straybit.targets.compose.system.host import ComposeHost  # noqa: PLC0415 - slow, and the reference cluster does not need it
 

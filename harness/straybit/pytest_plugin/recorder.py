@@ -6,7 +6,6 @@ Only a run that uses straybit imports this module. With xdist, only the controll
 from __future__ import annotations
 
 import os
-import zlib
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -262,11 +261,13 @@ def _choose_folder(config: pytest.Config) -> Path:
 
 
 def _checksum_target(config: pytest.Config) -> int | None:
-    """Return the CRC-32 of the compose file or description that the run names, if any."""
+    """Return the CRC-32 of the compose files and the description that the run names, if any."""
     if not (name := setting(config, "target")):
         return None
+    from straybit.targets.compose.description.checksum import checksum_files  # noqa: PLC0415 - only with a target
+
     try:
-        return zlib.crc32(Path(locate_target(config, name)).read_bytes())
+        return checksum_files(Path(locate_target(config, name)))
     except OSError:
         return None
 

@@ -28,21 +28,18 @@ from straybit.chaos.workload.traffic import Traffic
 from straybit.compat.classes import attach
 from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
-from straybit.pytest_plugin.attempts import Attempts, attempts_of
+from straybit.pytest_plugin.attempts import attempts_of
 from straybit.pytest_plugin.fault_names import uses_fault
 from straybit.pytest_plugin.reports import ClusterTest
 from straybit.target import Backend, System, Target
 from straybit.targets.announce import announce
-from straybit.targets.reference import Topology
-from straybit.targets.reference.cluster import ReferenceCluster
-from straybit.targets.reference.clusters import Clusters, cluster_config
-from straybit.targets.reference.control import NodeSilentError
+from straybit.targets.pool import Pool
 
 if TYPE_CHECKING:
     from straybit.targets.compose.target import Compose
 
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
-_MISTAKES: WeakKeyDictionary[Clusters, dict[str, str]] = WeakKeyDictionary()
+_MISTAKES: WeakKeyDictionary[Pool, dict[str, str]] = WeakKeyDictionary()
 """Why a named target could not be used in a run."""
 
 attach()  # a test can get a trial from the fixture without importing any name from `straybit`
@@ -93,7 +90,7 @@ def needs_pytest_path(config: pytest.Config, name: str) -> bool:
 
 
 def get_system(
-    systems: Clusters,
+    systems: Pool,
     target: Target | Compose | str | Path,
     name: str,
     seed: int,
@@ -151,37 +148,16 @@ def get_system(
     pytest.fail(reason, pytrace=False)
 
 
-def get_cluster(
-    clusters: Clusters, target: Topology, backend: str, defences: str, seed: int, attempts: Attempts
-) -> ReferenceCluster:
-    """Return a cluster.
-
-    If it cannot start, fail the test with a plain message and without an internal traceback.
-    """
-    if not isinstance(seed, int) or seed < 0:
-        pytest.fail(f"straybit_seed is {seed!r}; it must be 0 or a positive integer", pytrace=False)
-    factor = attempts.speed.factor if attempts.speed else 1
-    try:
-        return clusters.cluster(cluster_config(backend, target, defences, seed, slow_motion=factor))
-    except ValueError as error:
-        reason = f"straybit_defences: {error}"
-    except BackendError as error:
-        if error.slow:
-            attempts.consider(InvalidTrial(str(error), retry=Retry.SLOWER))
-        reason = f"straybit: {error}"
-    pytest.fail(reason, pytrace=False)
+_LATE_HARM: WeakKeyDictionary[Pool, LateHarmWatch] = WeakKeyDictionary()
 
 
-_LATE_HARM: WeakKeyDictionary[Clusters, LateHarmWatch] = WeakKeyDictionary()
-
-
-def late_harm_of(systems: Clusters) -> LateHarmWatch:
+def late_harm_of(systems: Pool) -> LateHarmWatch:
     """Return the watch that the tests of a pool share. It ends with the pool, as its systems do."""
     return _LATE_HARM.setdefault(systems, LateHarmWatch())
 
 
 def forget_faults_with_test(
-    request: pytest.FixtureRequest, target: Target | Compose, systems: Clusters
+    request: pytest.FixtureRequest, target: Target | Compose, systems: Pool
 ) -> None:
     """Do not probe a fixture's written target after its test: it may need other fixtures."""
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as in `get_system`
@@ -221,7 +197,7 @@ def keeping_copy(system: System, test: ClusterTest, *, is_wanted: bool) -> Itera
 
 def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:
     """Return the watch for the test that is about to use a cluster."""
-    return StarvationWatch(system.backend, lambda: cluster.last_reply, (NodeSilentError,))
+    return StarvationWatch(system.backend, lambda: cluster.last_reply)
 
 
 def parse_max_writes(text: str) -> int:

@@ -44,9 +44,9 @@ def refuse_shared_application(item: pytest.Item, target: object) -> None:
     if worker.get("workercount", 1) < 2:
         return
     from straybit.quoting import gate  # noqa: PLC0415 - only for tests with a cluster
-    from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
+    from straybit.targets.kinds import is_model  # noqa: PLC0415 - as above
 
-    if isinstance(target, Topology):
+    if is_model(target):
         return
     from straybit.targets.compose.description.copy_key import asks_for_copy  # noqa: PLC0415 - slow
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow

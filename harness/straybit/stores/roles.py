@@ -16,6 +16,9 @@ from straybit.stores.facts import KnownStore, StoreRole
 _TEMPLATES = jinja2.Environment(undefined=jinja2.StrictUndefined)
 _TEMPLATES.filters["quote"] = shlex.quote
 
+_EMULATOR = re.compile(r"\[?rosetta\]?|qemu-(?!system)\w+(-static)?|\w+-binfmt-P")
+"""The programs that Linux starts in place of one for another processor."""
+
 
 class RoleMatch(msgspec.Struct, frozen=True):
     """A role that a node may have, and the variables for its commands."""
@@ -37,13 +40,28 @@ def match_roles(command_lines: Sequence[str]) -> Iterator[RoleMatch]:
     """Yield the roles that a node with these processes may have."""
     for store in known_stores():
         for role in store.roles:
-            for line in command_lines:
+            for line in map(without_emulator, command_lines):
                 program, space, arguments = line.partition(" ")
                 short_line = PurePosixPath(program).name + space + arguments
                 if re.match(role.process, short_line):
                     variables = {"program": program, **_variables_in(short_line, store)}
                     yield RoleMatch(store, role, variables)
                     break
+
+
+def without_emulator(command_line: str) -> str:
+    """Return the command line that a process would have without Rosetta or QEMU.
+
+    The emulator gets the path of the program, and usually its first argument, which repeats that.
+    """
+    first, _, emulated = command_line.partition(" ")
+    if not (emulated and _EMULATOR.fullmatch(PurePosixPath(first).name)):
+        return command_line
+    path, _, arguments = emulated.partition(" ")
+    repeated, _, others = arguments.partition(" ")
+    if PurePosixPath(repeated).name == PurePosixPath(path).name:
+        arguments = others
+    return f"{path} {arguments}".rstrip()
 
 
 def store_in(command_lines: Sequence[str]) -> KnownStore | None:

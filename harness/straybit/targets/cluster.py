@@ -24,10 +24,14 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 @dataclass(frozen=True, kw_only=True)
 class Overrides:
-    """The values of the fixtures `straybit_workload` and `straybit_steady`."""
+    """The values of the fixtures `straybit_workload` and `straybit_steady`.
+
+    `has_clients` is about `straybit_clients`. It holds before they are opened, and in the teardown.
+    """
 
     workload: Traffic | None = None
     steady: Callable[[Cluster], Iterable[str]] | None = None
+    has_clients: bool = False
 
 
 def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
@@ -45,7 +49,8 @@ def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
         cluster._workloads.is_replayable = True
         system.data.has_workload = lambda: cluster._workloads.has_data
         system.data.stores_in_use = lambda: cluster._workloads.stores_in_use
-        system.has_clients = lambda: bool(overrides.workload or system.data.stores_in_use())
+        brings_own = overrides.has_clients or overrides.workload
+        system.has_clients = lambda: bool(brings_own or system.data.stores_in_use())
     cluster._target_system = system  # last, because later attributes are set on the system
     return cluster
 

@@ -6,6 +6,7 @@ import pytest
 
 from straybit import BitRot, EmptyDisk, FullDisk, InvalidTrial, PowerLoss, TrialFailed
 from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.trial.acceptance import risks_behind
 from straybit.targets.compose.disks import restart_check
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
@@ -102,6 +103,20 @@ def test_an_emptied_replica_must_get_its_data_again(start, compose_file):
         cluster.trial(EmptyDisk("replica")),
     ):
         cluster.exec("replica", "echo -h primary >/tmp/options")
+
+
+def test_a_server_that_loads_its_own_backup_has_recovered(start, compose_file):
+    """The writes since that backup are lost, and that is the only harm."""
+    server = f"cp -n /tmp/dump.rdb .; exec {SERVER} --appendonly no"
+    file = compose_file(
+        {"db": REDIS | {"command": ["sh", "-c", server], "volumes": ["/data"]}},
+        stores={"db": {"kind": "redis"}},
+    )
+    cluster = start(file, budget_s=4)
+    cluster.exec("db", "redis-cli --rdb /tmp/dump.rdb")
+    with pytest.raises(TrialFailed, match="missing on db") as failure:
+        cluster.trial(EmptyDisk("db")).play()
+    assert risks_behind(failure.value) == ["lost writes"]
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import pytest
 import servers
 
 from straybit.stores.driver import ServerError
-from straybit.targets.compose.evidence import driven_room
+from straybit.targets.compose.store_drivers import driven_room
 
 
 @pytest.mark.parametrize(

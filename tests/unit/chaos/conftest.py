@@ -8,6 +8,7 @@ import pytest
 from straybit.backends.clock import Clock
 from straybit.backends.observers import Observation
 from straybit.backends.stalls import HostWatch
+from straybit.chaos.history.problems import reported
 from straybit.chaos.workload.recorder import OperationLog
 from straybit.targets.reference.beliefs import wrong_values
 from straybit.targets.reference.control import (
@@ -257,6 +258,9 @@ class FakeCluster:
 
     def disagreements(self, names=None, *, tolerate_away=False):
         return self.missing
+
+    def find_disagreements(self, names=None, **options):
+        return reported(self.disagreements(names, **options))
 
     def away(self):
         return self.gone

@@ -4,6 +4,7 @@ The run starts at 10. The fault begins at 11, and ends at 14.
 """
 
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import Problem, reported
 from straybit.chaos.history.records import (
     ClientAnswer,
     Damage,
@@ -56,11 +57,10 @@ def flip_period(*receipts, **changed):
 
 def outage_period(**changed):
     """Return the period in which b is down."""
-    facts = {"began": 11.0, "ended": REVERTED, "receipts": ("b has stopped",)}
+    facts = {"services": ("b",), "began": 11.0, "ended": REVERTED, "receipts": ("b has stopped",)}
     return FaultPeriod(
         name="Kill(host='b')",
         description="the outage of b",
-        services=("b",),
         is_disruptive=True,
         is_outage=True,
         **facts | changed,
@@ -68,8 +68,12 @@ def outage_period(**changed):
 
 
 def probe(began_s, ended_s, *problems, name="healthy", stage=TrialStage.RECOVERY):
-    """Return a round of one probe, with times that count from the end of the fault."""
-    result = ProbeResult(name, REVERTED + began_s, REVERTED + ended_s, problems)
+    """Return a round of one probe, with times that count from the end of the fault.
+
+    A problem that is only a line comes from a user's function.
+    """
+    failures = tuple(one if isinstance(one, Problem) else reported([one])[0] for one in problems)
+    result = ProbeResult(name, REVERTED + began_s, REVERTED + ended_s, failures)
     return ProbeRound(stage, (result,))
 
 

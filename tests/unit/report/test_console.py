@@ -50,7 +50,8 @@ def test_a_status_promises_no_limit_that_has_passed(limit_s, time):
 def test_only_a_busy_machine_is_a_reason_to_run_again(retry):
     """Another run would end in the same way otherwise."""
     text = explain_error(InvalidTrial("why", retry=retry))
-    assert ("less busy" in text) == (retry is not Retry.NEVER)
+    assert ("Run it again" in text) == (retry is not Retry.NEVER)
+    assert "busy" not in text  # only a measurement can say that
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ import pytest
 from report_samples import started
 from suite_samples import RED_SUITE, sample_test, write_suite
 
+from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import ServiceLine, SpanKind, TimelineSpan, Verdict
 from straybit.report.suite.logs import LogFiles, choose_lines
 from straybit.report.suite.view import view_suite
@@ -57,6 +58,14 @@ def test_a_thousand_tests_get_a_whole_page_and_a_short_summary(tmp_path):
     summary = (tmp_path / "summary.md").read_text()
     assert len(summary) < 4_000
     assert summary.index("test_last") < summary.index("test_0") < summary.index("980 more")
+
+
+def test_the_name_of_a_table_is_text_in_the_summary(tmp_path):
+    """A comment on a pull request renders both HTML and Markdown."""
+    amount = "in db, the last trial compared 1 row of your table <img src=x> [a](b)"
+    check = DataCheck(summary="", own_amounts={"db": amount})
+    write_suite(tmp_path, [sample_test("test_it", "passed", data=(check,))])
+    assert r"table \<img src=x> \[a](b)." in (tmp_path / "summary.md").read_text()
 
 
 @contextmanager

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from operator import attrgetter
+from typing import TypeVar
 
 import msgspec
 
 from straybit.chaos.checkers.ledger import fault_began_at, write_logs
 from straybit.chaos.checkers.load import net_time_s
-from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.checkers.stores import service_of_node
 from straybit.chaos.history.operations import Operation
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import TrialHistory
+
+T = TypeVar("T", Operation, Reading)
 
 STEADY_S = 2.0
 """How long writes must keep succeeding. A longer pause between two successes is an outage."""
@@ -152,20 +157,28 @@ def _last_successes(
     return ends[first:]
 
 
-def find_symptoms(store: StoreLog, fault_at: float, *, since: float) -> Iterator[str]:
-    """Yield a line for each node that worked before any fault, and has failed or lagged `since`."""
+def find_symptoms(store: StoreLog, fault_at: float, *, since: float) -> Iterator[Problem]:
+    """Yield each node that worked before any fault, and has failed or lagged `since`."""
     for node in store.layout.writers:
         writes = [write for write in store.writes if write.node == node]
-        if all(write.is_ok for write in writes if write.began < fault_at):
-            results = [(write.began, write.ended, write.error) for write in writes]
-            yield from _lasting(node, results, since)
+        has_worked = all(write.is_ok for write in writes if write.began < fault_at)
+        if has_worked and (write := _first_lasting(writes, attrgetter("error"), since)):
+            yield _failure_of(node, ProblemKind.FAILED_REQUEST, write.error)
     for node in store.layout.readers:
-        results = []
-        for read in store.reads:
-            if read.node == node:
-                lag = f"{node} is behind" if read.missing and node in store.layout.replicas else ""
-                results.append((read.began, read.ended, read.error or lag))
-        yield from _lasting(node, results, since)
+        reads = [read for read in store.reads if read.node == node]
+        has_failed = _has_failed_or_lags if node in store.layout.replicas else attrgetter("error")
+        if (read := _first_lasting(reads, has_failed, since)) and read.error:
+            yield _failure_of(node, ProblemKind.UNREADABLE, read.error)
+        elif read:
+            yield Problem(ProblemKind.BEHIND, f"{node} is behind", node)
+
+
+def _has_failed_or_lags(read: Reading) -> bool:
+    return bool(read.error or read.missing)
+
+
+def _failure_of(node: str, kind: ProblemKind, error: str) -> Problem:
+    return Problem(kind, error if node in error else f"{node}: {error}", node)
 
 
 def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
@@ -183,17 +196,17 @@ def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
     return writers
 
 
-def _lasting(
-    node: str, operations: Sequence[tuple[float, float, str]], since: float
-) -> Iterator[str]:
-    """Yield the first problem that has lasted. An operation is its start, end and problem."""
+def _first_lasting(
+    operations: Sequence[T], has_failed: Callable[[T], object], since: float
+) -> T | None:
+    """Return the first failure with which a series of them has lasted."""
     failing_since = None
-    for began, ended, problem in operations:
-        if not problem or ended < since:
+    for operation in operations:
+        if not has_failed(operation) or operation.ended < since:
             failing_since = None
             continue
         if failing_since is None:
-            failing_since = began
-        if ended - failing_since >= SYMPTOM_S:
-            yield problem if node in problem else f"{node}: {problem}"
-            return
+            failing_since = operation.began
+        if operation.ended - failing_since >= SYMPTOM_S:
+            return operation
+    return None

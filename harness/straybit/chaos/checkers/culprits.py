@@ -9,6 +9,8 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.checkers.stores import name_stores, nodes_of
+from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.problems import Problem, ProblemKind, short_name
 from straybit.chaos.history.records import TrialHistory
 
 DATA_RISKS = frozenset({Risk.LOST_WRITES, Risk.LOST_OLD_DATA, Risk.WRONG_DATA, Risk.SPREAD})
@@ -49,22 +51,30 @@ def _with_harmed_service(findings: TrialFindings, risk: Risk) -> Iterator[str]:
         for store in find_unavailable(history):
             yield from nodes_of(store.layout)
     elif risk is Risk.LATE_RECOVERY:
-        yield from _subjects_of([check_recovery(history).last_problem], history)
+        recovery = check_recovery(history)
+        yield from _stores_with(recovery.failures if recovery.last_problem else (), history)
     else:
-        problems = list(check_recovery(history).problems)
+        recovery = check_recovery(history)
+        problems = list(recovery.failures if recovery.problems else ())
         for data in findings.data:
-            problems += [*data.unread, *data.describe_unreadable()]
-        yield from _subjects_of(problems, history)
+            problems += [*data.unread, *data.find_unreadable()]
+        yield from _stores_with(problems, history)
         yield from findings.hung
         yield from (rot.node for rot in findings.rots if rot.latest.problems)
 
 
-def _subjects_of(problems: Iterable[str], history: TrialHistory) -> Iterator[str]:
-    """A probe reports in words, which begin with a node or a store. Its error may name any peer."""
-    layouts = [*history.stores, *history.topics, *history.hot_keys]
+def _stores_with(problems: Iterable[Problem], history: TrialHistory) -> Iterator[str]:
+    """Yield the nodes of each store in which a problem has shown."""
     for problem in problems:
-        for layout in layouts:
-            nodes = nodes_of(layout)
-            names = {layout.name, *nodes, *(node.removesuffix("#1") for node in nodes)}
-            if any(problem.startswith((f"{name} ", f"{name}:")) for name in names):
-                yield from nodes
+        for layout in history.workloads:
+            if _has_shown_in(problem, layout):
+                yield from nodes_of(layout)
+
+
+def _has_shown_in(problem: Problem, layout: StoreLayout) -> bool:
+    nodes = nodes_of(layout)
+    names = {*nodes, *map(short_name, nodes)}
+    if problem.kind is ProblemKind.REPORTED:  # it may go on to name any peer
+        beginnings = [name + end for name in (layout.name, *names) for end in " :"]
+        return problem.output.startswith(tuple(beginnings))
+    return problem.store == layout.name if problem.store else short_name(problem.node) in names

@@ -11,12 +11,14 @@ from straybit.chaos.checkers.damage import check_damage, receivers_of
 from straybit.chaos.checkers.data.catalog import check_workloads
 from straybit.chaos.checkers.data.protocol import DataFindings
 from straybit.chaos.checkers.delivery import Delivery, check_delivery
+from straybit.chaos.checkers.dependents import excused_exits
 from straybit.chaos.checkers.detection import DetectionFindings, check_detection
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, store_logs
 from straybit.chaos.checkers.recovery import RecoveryBounds, check_recovery, without_data
 from straybit.chaos.checkers.rot import RotFindings, with_restarts
 from straybit.chaos.checkers.spread import Spread
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.history.records import TESTS_OWN_PROBE, StateReading, TrialHistory
 from straybit.chaos.steady import MAX_PROBLEMS_SHOWN
 from straybit.journal.records import Detection
@@ -80,7 +82,7 @@ class TrialFindings:
     def data_problems(self) -> tuple[str, ...]:
         """Lines about the writes that are missing, changed or unreadable, worst first."""
         harm = [line for data in self.data for line in data.harm]
-        return (*harm, *(line for data in self.data for line in data.unread))
+        return (*harm, *(line for data in self.data for line in sentences(data.unread)))
 
     @property
     def rot_harm(self) -> list[str]:
@@ -130,13 +132,9 @@ class TrialFindings:
 
     @property
     def crashed(self) -> tuple[str, ...]:
-        """The services whose process exited by itself, unless it had named a damaged file.
-
-        An application may also exit when its store is away, and leave the rest to its policy.
-        """
+        """The services whose process exited by itself, unless it had named a damaged file."""
         refusing = {rot.node for rot in self.rots if rot.has_named_damage}
-        if self.rots or any(period.is_outage for period in self.history.periods):
-            refusing.update(self.history.callers)
+        refusing.update(excused_exits(self.history))
         exited = dict.fromkeys(exit.service for exit in self.history.exits if not exit.host)
         return tuple(service for service in exited if service not in refusing)
 

@@ -19,7 +19,7 @@ import msgspec
 from straybit.chaos.checkers.agreement import find_split_writes
 from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
 from straybit.chaos.durations import format_duration
-from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
+from straybit.chaos.history.operations import DataModel, Operation, StoreLayout, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.values import value_of
 
@@ -75,14 +75,16 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
 
 def write_logs(history: TrialHistory) -> list[StoreLog]:
     """Return the writes to each store and broker. A batch of messages is one write."""
-    return [*store_logs(history), *(StoreLog(layout, history.log) for layout in history.topics)]
+    topics = history.layouts_of(DataModel.MESSAGES)
+    return [*store_logs(history), *(StoreLog(layout, history.log) for layout in topics)]
 
 
 def store_logs(history: TrialHistory) -> list[StoreLog]:
     """Return the workload's operations on each store."""
+    layouts = history.layouts_of(DataModel.ONCE)
     if history.ended is None:
-        return [StoreLog(layout, history.log) for layout in history.stores]
-    return _finished_logs(FinishedLog(history.ended, history.log, history.stores))
+        return [StoreLog(layout, history.log) for layout in layouts]
+    return _finished_logs(FinishedLog(history.ended, history.log, layouts))
 
 
 @dataclass(frozen=True, eq=False)
@@ -100,7 +102,7 @@ class FinishedLog:
         return hash(self._identity())
 
     def _identity(self) -> tuple[object, ...]:
-        return self.ended, id(self.log), len(self.log), id(self.stores)
+        return self.ended, id(self.log), len(self.log), *map(id, self.stores)
 
 
 @lru_cache(maxsize=1)  # the outcome, each promise and the report all ask for the latest history

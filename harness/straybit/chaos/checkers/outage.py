@@ -20,7 +20,7 @@ import msgspec
 from straybit.chaos.checkers.ledger import check_ledger, write_logs
 from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import StoreLog
-from straybit.chaos.history.operations import Operation
+from straybit.chaos.history.operations import DataModel, Operation
 from straybit.chaos.history.records import TrialHistory
 
 PAUSE_S = 1.5
@@ -71,7 +71,7 @@ def _find_lost(history: TrialHistory, store: StoreLog) -> set[str]:
     layout = store.layout
     writers = [write.node for write in store.writes if write.is_ok and write.node in layout.writers]
     last_writer = writers[-1] if writers else ""
-    if layout in history.topics:
+    if layout.model is DataModel.MESSAGES:
         topic = TopicFindings(layout, history.log)
         on_all_copies = [set(topic.missing.get(node, ())) for node in layout.replicas] or [set()]
         return topic.dropped.union(set.intersection(*on_all_copies))

@@ -93,7 +93,7 @@ class _Rules:
     def _unrestored(self) -> DatasetHarm | None:
         """After a restore, only the items count that nobody had changed until the disaster."""
         change = self.change
-        stores = self.history.stores
+        stores = self.history.workloads
         if not any(one.backup and one.name == self.check.store for one in stores):
             return None
         is_emptied = change.sampled >= MIN_RESTING_ITEMS and not change.kept

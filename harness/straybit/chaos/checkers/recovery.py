@@ -18,6 +18,7 @@ import msgspec
 from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import (
     FaultPeriod,
     ProbeResult,
@@ -42,7 +43,8 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     """What keeps the bounds apart."""
     last_problem: str = ""
     """What the last failed probe found before the recovery."""
-
+    failures: tuple[Problem, ...] = ()
+    """What the probes found: all that is still wrong, or else the last problem."""
     fault: str = ""
     """The description of the fault, if that ended before the trial's block did."""
 
@@ -107,8 +109,13 @@ def _bounds_from(
     broken_at = start.ended if last_failure is None else last_failure.began
     at_least_s = _seconds(history, start.began, broken_at)
     if first_success is None:
-        problems = rounds[-1].problems
-        return RecoveryBounds(at_least_s=at_least_s, since=start.began, problems=problems)
+        failures = rounds[-1].failures
+        return RecoveryBounds(
+            at_least_s=at_least_s,
+            since=start.began,
+            problems=sentences(failures),
+            failures=failures,
+        )
 
     if has_only_workload_noticed(history):  # then only a read shows a node's return
         later = rounds[rounds.index(first_success) :]
@@ -120,6 +127,7 @@ def _bounds_from(
         since=start.began,
         why_vague=_name_slowest([*first_success.results, *filter(None, [last_failure])]),
         last_problem=last_failure.problems[0] if last_failure else "",
+        failures=last_failure.failures[:1] if last_failure else (),
     )
 
 
@@ -147,6 +155,7 @@ def _recovery_since(history: TrialHistory, ended: float, last: RecoveryBounds) -
         at_most_s=round(at_most_s, 6),
         since=ended,
         last_problem=next(iter(lower.problems), last.last_problem),
+        failures=lower.failures[:1] or last.failures,
     )
 
 

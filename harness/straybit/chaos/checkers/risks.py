@@ -44,7 +44,7 @@ def _to_service(findings: TrialFindings, limit_s: float) -> Iterator[Risk]:
         yield Risk.NO_FAILOVER
     # `findings.recovery` also counts lost data as a failure to recover.
     probed = check_recovery(history)
-    is_unreadable = any(data.unread or any(data.describe_unreadable()) for data in findings.data)
+    is_unreadable = any(data.unread or any(data.find_unreadable()) for data in findings.data)
     is_broken = findings.stays_broken and (probed.at_most_s is None or is_unreadable)
     if is_broken or findings.hung or findings.clients.hung:
         yield Risk.NO_RECOVERY

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+import msgspec
+
 from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import TrialHistory
 
 
@@ -24,7 +27,7 @@ def stores_by_service(history: TrialHistory) -> dict[str, str]:
     Two kinds of client on the same nodes use one store.
     """
     stores: dict[str, str] = {}
-    for layout in (*history.stores, *history.topics, *history.hot_keys):
+    for layout in history.workloads:
         services = list(map(service_of_node, nodes_of(layout)))
         name = next((stores[service] for service in services if service in stores), layout.name)
         for service in services:
@@ -41,5 +44,16 @@ def name_stores(history: TrialHistory, nodes: Iterable[str]) -> list[str]:
 
 def about_store(history: TrialHistory, store: str, line: str) -> str:
     """Begin a line with the name of its store, if the workloads had others, too."""
-    has_others = len(history.stores) + len(history.topics) > 1
+    has_others = len(history.usual_layouts) > 1
     return f"{store}: {line}" if has_others else line
+
+
+def in_store(history: TrialHistory, store: str, problem: Problem) -> Problem:
+    """Return a problem of that store, which names it as `about_store` does."""
+    sentence = about_store(history, store, problem.sentence)
+    return msgspec.structs.replace(problem, store=store, sentence=sentence)
+
+
+def unread_in(history: TrialHistory, store: str, line: str) -> Problem:
+    """Return the problem of a store with data that could not be read."""
+    return in_store(history, store, Problem(ProblemKind.UNREADABLE, line))

@@ -1,7 +1,7 @@
 """Whether a probe has noticed each outage. One that misses a node's absence would miss its return.
 
 Evidence about one node says nothing about another. So while something else could be the cause of
-a problem, that problem only counts for the nodes that it names.
+a problem, that problem only counts for the nodes that it is about.
 
 There is one exception. A test's own probe may check several nodes and name none of them.
 If it fails while they are down together, they share that symptom: the recovery can be timed,
@@ -12,9 +12,10 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import short_name
 from straybit.chaos.history.records import (
     TESTS_OWN_PROBE,
     WORKLOAD_PROBE,
@@ -140,16 +141,19 @@ def _are_down_together(history: TrialHistory, outage: FaultPeriod, at: float) ->
     return True
 
 
-def _names_any(result: ProbeResult, services: Iterable[str]) -> bool:
-    """Probes report in their own words. The first replica of `web` is also called `web`."""
-    names = {name for service in services for name in (service, service.removesuffix("#1"))}
+def _names_any(result: ProbeResult, services: Collection[str]) -> bool:
+    """A user's command names a node in its own words."""
+    names = {*services, *map(short_name, services)}
     pattern = rf"(?<![\w-])(?:{'|'.join(map(re.escape, names))})(?![\w#-])"
-    return any(re.search(pattern, problem) for problem in result.problems)
+    return any(
+        not names.isdisjoint(map(short_name, problem.nodes)) or re.search(pattern, problem.output)
+        for problem in result.failures
+    )
 
 
 def _mentions_any(result: ProbeResult, services: Iterable[str]) -> bool:
-    """Unlike `_names_any`, also match `WEB`, or the container `shop-web-1`."""
-    text = "\n".join(result.problems)
-    names = [re.escape(service.removesuffix("#1")) for service in services]
+    """For the test's own probe. Unlike `_names_any`, also match `WEB`, or `shop-web-1`."""
+    output = "\n".join(problem.output for problem in result.failures)
+    names = [re.escape(short_name(service)) for service in services]
     patterns = [rf"(?<![a-z\d]){name}(#1)?(?![a-z\d#])" for name in names]
-    return any(re.search(pattern, text, re.IGNORECASE) for pattern in patterns)
+    return any(re.search(pattern, output, re.IGNORECASE) for pattern in patterns)

@@ -29,7 +29,8 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
     history = findings.history
     yield "; ".join(host_problems(history))
     if history.unsteady:
-        yield f"the system was not steady before the flip: {history.unsteady[0]}"
+        fault = "fault" if history.host_faults and not history.flips else "flip"
+        yield f"the system was not steady before the {fault}: {history.unsteady[0]}"
     for doubt in history.doubts:
         yield doubt.why or "the trial was disturbed, for an unknown reason"
     if _may_hide_damage(history) and not findings.is_harm_proven:

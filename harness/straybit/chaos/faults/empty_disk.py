@@ -14,6 +14,7 @@ import msgspec
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
 from straybit.chaos.faults.fault import Fault
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
 from straybit.chaos.workload.unique_values import UniqueValues
@@ -65,6 +66,8 @@ class _Holding:
             if node in unique.layout.readers and unique.shows_copies:
                 kept = unique.kept_keys()
                 self._shown[unique] = kept - unique.lacked_by(node, kept)
+        self._elsewhere: set[str] = set()
+        """The keys that it lacked while another node showed them."""
         self._in_files: set[str] = set()
         self._owed_to_files: set[str] = set()
         self._not_in_files: set[str] = set()
@@ -88,10 +91,11 @@ class _Holding:
     def _has_messages_of(self, queue: UniqueValues) -> bool:
         return bool(self._disks.search(self._node, digits_of(queue.run)))
 
-    def describe_lack(self) -> list[str]:
-        """Return a line if the node does not have all of it again."""
+    def find_lack(self) -> list[Problem]:
+        """Return a problem if the node lacks some of it that it could get back."""
         if not all(map(self._has_messages_of, self._queues)):
-            return [f"{self._node} no longer stores the messages of the queue"]
+            sentence = f"{self._node} no longer stores the messages of the queue"
+            return [Problem(ProblemKind.BEHIND, sentence, self._node)]
         if self._not_in_files:
             self._not_in_files -= self._search()
         had = set(map(key_of, self._owed_to_files))
@@ -102,10 +106,21 @@ class _Holding:
             lacks -= {key for key in store.puts if store.may_have_expired(key, now)}
         for unique, keys in self._shown.items():
             had |= keys
-            lacks |= unique.lacked_by(self._node, keys)
+            lacks |= self._find_obtainable(unique, unique.lacked_by(self._node, keys))
         if not lacks:
             return []
-        return [f"{self._node} lacks {len(lacks):,} of the {len(had):,} writes that it had"]
+        sentence = f"{self._node} lacks {len(lacks):,} of the {len(had):,} writes that it had"
+        return [Problem(ProblemKind.BEHIND, sentence, self._node)]
+
+    def _find_obtainable(self, unique: UniqueValues, lacked: set[str]) -> set[str]:
+        """A write that no node has is lost, which the audit judges. It delays no recovery."""
+        unknown = lacked - self._elsewhere
+        for peer in unique.layout.readers:
+            if unknown and peer != self._node:
+                still_unknown = unique.lacked_by(peer, unknown)
+                self._elsewhere |= unknown - still_unknown
+                unknown = still_unknown
+        return lacked & self._elsewhere
 
     def explain_doubt(self) -> str:
         """Return why nothing shows that the node has its data again, or an empty string."""
@@ -132,7 +147,7 @@ class _Emptied(DiskOutage):
         super().__init__(replacement, node)
         self.name = repr(EmptyDisk(node))
         self.description = f"the loss of the disk of {node}"
-        self.own_probe = HealthProbe("disk", self._describe_lack)
+        self.own_probe = HealthProbe("disk", self._find_lack)
         self._replacement = replacement
 
     def explain_miss(self) -> str:
@@ -142,8 +157,8 @@ class _Emptied(DiskOutage):
         usage = _describe_usage(self._replacement.disks.usage(self._node))
         return "".join(f"{receipt}, and now has {usage}" for receipt in self.receipts())
 
-    def _describe_lack(self) -> Sequence[str]:
-        return self._replacement.holdings[self._node].describe_lack()
+    def _find_lack(self) -> Sequence[Problem]:
+        return self._replacement.holdings[self._node].find_lack()
 
     def explain_doubt(self) -> str:
         return self._replacement.holdings[self._node].explain_doubt()

@@ -20,6 +20,7 @@ from straybit.chaos.errors import InvalidTrial, Retry
 from straybit.chaos.faults.bit_rot import BitRot as BitRot  # noqa: PLC0414 - released in this module
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.no_space import NoSpace
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import ProbeResult
 from straybit.chaos.site import Site
 
@@ -208,7 +209,8 @@ class _Outage(_OnHost):
 
     def _look_for_symptom(self) -> None:
         now = self._site.clock.now()
-        if problem := self._site.probe_node(self._node):
+        if failure := self._site.probe_node(self._node):
+            problem = Problem(ProblemKind.UNHEALTHY, failure, self._node)
             self.first_symptom = ProbeResult("healthy", now, now, (problem,))
 
     def is_superseded(self) -> bool:

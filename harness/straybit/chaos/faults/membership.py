@@ -12,6 +12,7 @@ from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.own_copy import CopyEvidence, find_evidence
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.maintenance import MemberChange
 from straybit.chaos.site import Site
@@ -113,7 +114,7 @@ class _Joined(_Change):
         )
         super().__init__(value, site, arrival, arrival.peer)
         self.description = f"the start of the new node {value.host}"
-        self.own_probe = HealthProbe("new node", self._describe_lack)
+        self.own_probe = HealthProbe("new node", self._find_lack)
         # The peer may have retired by the time that this node starts.
         self._roles = {
             store: members.Role.of(store, arrival.peer)
@@ -146,15 +147,15 @@ class _Joined(_Change):
     def revert_and_wait(self) -> None:
         self._arrival.await_start()
 
-    def _describe_lack(self) -> list[str]:
+    def _find_lack(self) -> list[Problem]:
         if self._took_s is None and self._arrival.is_starting():
-            return [f"{self._node} does not listen yet"]
-        if problem := self._site.probe_node(self._node):
-            return [problem]
-        lines = [line for newcomer in self._newcomers for line in newcomer.describe_lack()]
-        if not lines and self._took_s is None:
+            return [Problem.down(self._node, "does not listen yet")]
+        if failure := self._site.probe_node(self._node):
+            return [Problem(ProblemKind.UNHEALTHY, failure, self._node)]
+        problems = [problem for newcomer in self._newcomers for problem in newcomer.find_lack()]
+        if not problems and self._took_s is None:
             self._took_s = self._site.clock.now() - self._started_at
-        return lines
+        return problems
 
     def _gather_evidence(self) -> set[CopyEvidence]:
         """Look for the node's own copy once, at the end of a trial in which it has shown data."""

@@ -15,6 +15,7 @@ from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.operations import Operation, StoreLayout
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
 from straybit.chaos.workload.workload_set import WorkloadSet
@@ -33,7 +34,7 @@ def find_signs(layout: StoreLayout, log: Sequence[Operation], filled_at: float) 
     full = [write for write in log if write.http.status == HTTPStatus.INSUFFICIENT_STORAGE]
     if full and all(write.ended >= filled_at for write in full):
         yield f"{full[0].node} answered {full[0].error}"
-    yield from find_symptoms(StoreLog(layout, log), filled_at, since=filled_at)
+    yield from sentences(find_symptoms(StoreLog(layout, log), filled_at, since=filled_at))
 
 
 class NoSpace(Fault):
@@ -122,7 +123,7 @@ class NoSpace(Fault):
         self._starts_left = len(self.services)
         self._start_crashed()
 
-    def _start_crashed(self) -> list[str]:
+    def _start_crashed(self) -> list[Problem]:
         """A node that has met the full disk may take a while to exit."""
         if self._starts_left and self._disks.start_crashed():
             self._starts_left -= 1

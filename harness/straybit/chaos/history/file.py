@@ -13,6 +13,7 @@ from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import SCHEMA, TrialHistory
 from straybit.journal.file import encode_json
 from straybit.old_files import histories as format_1
+from straybit.old_files.history_lines import upgrade_line
 from straybit.quoting import gate
 
 HISTORIES = "histories.ndjson"
@@ -26,6 +27,7 @@ class _Version(msgspec.Struct):
 _VERSION = msgspec.json.Decoder(_Version)
 _DECODERS: dict[int, msgspec.json.Decoder[Any]] = {
     1: msgspec.json.Decoder(format_1.TrialHistory),
+    2: msgspec.json.Decoder(TrialHistory),
     SCHEMA: msgspec.json.Decoder(TrialHistory),
 }
 
@@ -58,13 +60,14 @@ def read_histories(path: str | Path) -> Iterator[TrialHistory]:
 
 
 def read_as_stored(path: str | Path) -> Iterator[TrialHistory]:
-    """Yield the histories in a file, each in the format in which it was written."""
+    """Yield the histories in a file, those of format 1 with the members that it had."""
     with Path(path).open("rb") as file:
         for number, line in enumerate(file, 1):
             try:
                 schema = _VERSION.decode(line).schema
                 if schema not in _DECODERS:
                     raise ValueError(f"{path} has histories of format {schema}; upgrade straybit")
-                yield _DECODERS[schema].decode(line)
+                history = _DECODERS[schema].decode(line if schema == SCHEMA else upgrade_line(line))
+                yield msgspec.structs.replace(history, schema=SCHEMA) if schema == 2 else history
             except msgspec.DecodeError as error:
                 raise ValueError(f"line {number} of {path} is not a history: {error}") from None

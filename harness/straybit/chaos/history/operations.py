@@ -48,6 +48,27 @@ class Origin(StrEnum):
         return self not in (Origin.PROBE, Origin.TRAFFIC, Origin.TEST)
 
 
+class DataModel(StrEnum):
+    """What a workload writes."""
+
+    ONCE = "once"
+    """Keys that are written once."""
+    MIXED = "mixed"
+    """A few hot keys, which are overwritten and deleted."""
+    MESSAGES = "messages"
+    TRANSACTIONS = "transactions"
+
+    @property
+    def is_usual(self) -> bool:
+        """Whether a store that suits it gets it in every trial."""
+        return self in (DataModel.ONCE, DataModel.MESSAGES)
+
+    @property
+    def origin(self) -> Origin:
+        """That of its operations."""
+        return Origin.WORKLOAD if self.is_usual else Origin(self.value)
+
+
 class Status(StrEnum):
     """How a request ended. It is REFUSED only if it certainly had no effect."""
 
@@ -219,10 +240,11 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return quote(f"/{self.bucket}/{self.key}" if self.key else f"/{self.bucket}")
 
 
-class StoreLayout(msgspec.Struct, kw_only=True):
+class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     """Where one store kept a workload's data before the fault, and how the workload used it."""
 
     name: str = ""
+    model: DataModel = DataModel.ONCE
     writers: tuple[str, ...] = ()
     """The nodes that were written through."""
     proxies: tuple[str, ...] = ()
@@ -278,9 +300,10 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     """The backup of a `Disaster`, which excuses the writes that came after it."""
 
 
-class TransactionLayout(StoreLayout, kw_only=True):
+class TransactionLayout(StoreLayout, kw_only=True, tag="transactions"):
     """The same for the workload of transactions."""
 
+    model: DataModel = DataModel.TRANSACTIONS
     isolation: Isolation
     is_in_storm: bool = False
 

@@ -10,18 +10,27 @@ from __future__ import annotations
 import msgspec
 
 from straybit.chaos.history.full_copy import FullCopy
-from straybit.chaos.history.operations import Operation, StoreLayout, TransactionLayout, TrialStage
+from straybit.chaos.history.operations import (
+    DataModel,
+    Operation,
+    StoreLayout,
+    TransactionLayout,
+    TrialStage,
+)
 from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.history.problems import Problem, ProblemKind, sentences
 from straybit.chaos.history.rot import RotHistory
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.lost_time import LostTime
 from straybit.target import Answer, Exit, Notice, Step
 from straybit_faults.receipt import Receipt
 
-SCHEMA = 2
+SCHEMA = 3
 """The version of stored histories."""
 TESTS_OWN_PROBE = "straybit_steady"
 """The name of the probe with which a test replaces those of the system."""
+STEADY_PROBE = "steady()"
+"""The name of the only probe of a user's `System`."""
 WORKLOAD_PROBE = "workload"
 """The name of the probe that reports how the workload has felt a fault."""
 WRITE_PROBE = "write"
@@ -107,9 +116,14 @@ class ProbeResult(msgspec.Struct, frozen=True):
     name: str
     began: float
     ended: float
-    problems: tuple[str, ...] = ()
-    caller: str = ""
+    failures: tuple[Problem, ...] = ()
+    dependent: str = ""
     """See `HealthProbe`."""
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        """A line for each failure."""
+        return sentences(self.failures)
 
 
 class ProbeRound(msgspec.Struct, frozen=True):
@@ -129,9 +143,14 @@ class ProbeRound(msgspec.Struct, frozen=True):
         return self.results[0].name == AUDIT_PROBE
 
     @property
+    def failures(self) -> tuple[Problem, ...]:
+        """What any of its probes found."""
+        return tuple(problem for result in self.results for problem in result.failures)
+
+    @property
     def problems(self) -> tuple[str, ...]:
-        """The problems that any of its probes found."""
-        return tuple(problem for result in self.results for problem in result.problems)
+        """A line for each failure."""
+        return sentences(self.failures)
 
 
 class Damage(msgspec.Struct, frozen=True, order=True):
@@ -153,6 +172,12 @@ class Damage(msgspec.Struct, frozen=True, order=True):
         if self.was:
             description += f" instead of {self.was}"
         return description
+
+    def as_problem(self) -> Problem:
+        """Return it as a probe reports it. The facts and their values are the user's."""
+        kind = ProblemKind.BEHIND if self.is_missing else ProblemKind.WRONG_STATE
+        output = f"{self.fact} {self.value} {self.was}".rstrip()
+        return Problem(kind, str(self), self.service, output=output)
 
 
 class SentOn(msgspec.Struct, frozen=True, kw_only=True):
@@ -191,10 +216,19 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
         return tuple(service for service in self.silent if service not in self.down)
 
     @property
+    def failures(self) -> tuple[Problem, ...]:
+        """Each reason why a system with this state has not recovered."""
+        problems = [damage.as_problem() for damage in (*self.wrong, *self.missing)]
+        for service in self.unresponsive:
+            kind = ProblemKind.BEHIND if service in self.lagging else ProblemKind.UNREADABLE
+            error = self.errors.get(service, "")
+            problems.append(Problem(kind, self.why_unknown(service), service, output=error))
+        return tuple(problems)
+
+    @property
     def problems(self) -> tuple[str, ...]:
-        """A line for each reason why a system with this state has not recovered."""
-        lines = [str(damage) for damage in (*self.wrong, *self.missing)]
-        return (*lines, *map(self.why_unknown, self.unresponsive))
+        """A line for each failure."""
+        return sentences(self.failures)
 
     def why_unknown(self, service: str) -> str:
         """Return a line about a service of `silent`."""
@@ -290,8 +324,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The machine of each service."""
     application_replicas: tuple[str, ...] | None = None
     """See `System`."""
-    callers: tuple[str, ...] = ()
-    """The services of the application that had to work again."""
+    dependents: tuple[str, ...] = ()
+    """The services of the application that had to work again, once their stores did."""
     surveys: tuple[StoreSurvey, ...] = ()
     """One for each store with a driver. In a storm, they are from before its first round."""
     unsteady: tuple[str, ...] = ()
@@ -329,14 +363,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """Every request that straybit's clients have sent, in the order of their beginnings."""
     answers: list[ClientAnswer] = []
     """What a user's own traffic has reported. It tells only its verdicts, and not its requests."""
-    stores: list[StoreLayout] = []
-    """The stores of the workload."""
-    hot_keys: list[StoreLayout] = []
-    """The stores of the mixed workload."""
-    topics: list[StoreLayout] = []
-    """The brokers of the workload."""
-    transactions: list[TransactionLayout] = []
-    """The stores of the workload of transactions."""
+    workloads: list[StoreLayout | TransactionLayout] = []
+    """Where each workload has written, in the order in which they were opened."""
     promise_gaps: dict[str, str] = {}
     """What the test has expected of a store that could not be checked for it, and the reason."""
     why_no_data: str = ""
@@ -382,10 +410,19 @@ class TrialHistory(msgspec.Struct, kw_only=True):
         """All faults."""
         return [*self.faults, *self.side_faults]
 
+    def layouts_of(self, model: DataModel) -> list[StoreLayout]:
+        """Return the stores on which one workload ran."""
+        return [layout for layout in self.workloads if layout.model is model]
+
+    @property
+    def usual_layouts(self) -> list[StoreLayout]:
+        """The stores of the workloads that every trial has."""
+        return [layout for layout in self.workloads if layout.model.is_usual]
+
     @property
     def has_restore(self) -> bool:
         """Whether a store was restored from a backup."""
-        return any(layout.backup and layout.backup.restored_event for layout in self.stores)
+        return any(layout.backup and layout.backup.restored_event for layout in self.workloads)
 
     @property
     def links(self) -> list[str]:
@@ -416,3 +453,10 @@ class TrialHistory(msgspec.Struct, kw_only=True):
             if reading.stage is stage:
                 return reading
         return StateReading(stage=stage, at=self.start)
+
+    # Versions 0.7 to 0.9 had these members, which programs may read.
+    stores = property(lambda self: self.layouts_of(DataModel.ONCE))
+    hot_keys = property(lambda self: self.layouts_of(DataModel.MIXED))
+    topics = property(lambda self: self.layouts_of(DataModel.MESSAGES))
+    transactions = property(lambda self: self.layouts_of(DataModel.TRANSACTIONS))
+    callers = property(lambda self: self.dependents)

@@ -13,7 +13,7 @@ from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
 from straybit.chaos.checkers.table import describe_harm, why_unconfirmed, why_untimed
 from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.checkers.validity import blame_host, host_problems, why_invalid
-from straybit.chaos.history.operations import Origin, Status, TrialStage
+from straybit.chaos.history.operations import Status, TrialStage
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.journal.storms import RoundFault, RoundRecovery, RoundVerdict, StormRound
 
@@ -88,8 +88,8 @@ def _describe_harm(findings: TrialFindings) -> list[str]:
 def _unreadable_nodes(findings: TrialFindings) -> Iterator[str]:
     """The audit has given these the whole budget. Later rounds could not check their data."""
     for data in findings.data:
-        for line in data.describe_unreadable():
-            yield f"did not recover: {line}"
+        for problem in data.find_unreadable():
+            yield f"did not recover: {problem}"
 
 
 def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerdict, str]:
@@ -132,12 +132,10 @@ def _record_fault(period: FaultPeriod, kind: str, zero: float) -> RoundFault:
 def _count_operations(history: TrialHistory) -> Counter[Status]:
     """An operation may be in the logs of two rounds. It counts for the one in which it ended."""
     statuses: Counter[Status] = Counter()
-    usual = [*history.stores, *history.topics]
-    for origin, layouts in ((Origin.WORKLOAD, usual), (Origin.MIXED, history.hot_keys)):
-        spans = {one.name: (one.first_event, one.owed_until or math.inf) for one in layouts}
-        for operation in history.log:
-            if operation.origin is origin and operation.stage is TrialStage.FAULT:
-                first, last = spans[operation.store]
-                if first < operation.completed < last:
-                    statuses[operation.status] += len(operation.messages) or 1
+    layouts = {(layout.model.origin, layout.name): layout for layout in history.workloads}
+    for operation in history.log:
+        if operation.origin.is_workload and operation.stage is TrialStage.FAULT:
+            layout = layouts[operation.origin, operation.store]
+            if layout.first_event < operation.completed < (layout.owed_until or math.inf):
+                statuses[operation.status] += len(operation.messages) or 1
     return statuses

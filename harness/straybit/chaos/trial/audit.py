@@ -5,11 +5,13 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from functools import partial
 
 from straybit.chaos.checkers.objects import ObjectFindings
 from straybit.chaos.checkers.rot import RotFindings
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import AUDIT_PROBE, WRITE_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
@@ -71,7 +73,11 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
 
     # Only a probe checks that its operation has an effect. In a storm, later rounds show that.
     shown_since = since if workloads.goes_on else math.inf
-    duties = [duty for one in workloads for duty in one.last_duties(shown_since=shown_since)]
+    duties = [
+        replace(duty, store=workload.layout.name)
+        for workload in workloads
+        for duty in workload.last_duties(shown_since=shown_since)
+    ]
     if duties and is_working:
         history.probes += _await_duties(observer, duties, [*deadlines, probing])
 
@@ -115,7 +121,7 @@ def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
     is_pending = [owed.is_pending for owed in results]
     pending[:] = itertools.compress(pending, is_pending)
     return Owed(
-        lag=[line for owed in results for line in owed.lag],
+        lag=[problem for owed in results for problem in owed.lag],
         is_pending=any(is_pending),
         needs_time=all(owed.needs_time for owed in results if owed.is_pending),
         shown_at=max(filter(None, (owed.shown_at for owed in results)), default=None),
@@ -134,7 +140,7 @@ def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> N
         else:
             observer.reread()
         lagging = ObjectFindings(history).lagging(observer.stage)
-        lag = [f"{min(lagging)} was outdated"] if lagging else []
+        lag = [Problem(ProblemKind.BEHIND, f"{min(lagging)} was outdated")] if lagging else []
         return Owed(lag=lag, is_pending=bool(lagging) and not is_late)
 
     deadline = observer.deadline(budget_s * history.traits.time_scale, since=since)

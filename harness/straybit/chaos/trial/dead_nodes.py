@@ -10,8 +10,8 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from straybit.chaos.checkers.callers import find_failed_caller
-from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.dependents import blameless
+from straybit.chaos.history.problems import short_name
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.workload.capabilities import SpotChecker
 
@@ -34,21 +34,15 @@ class DeadNodeWatch:
         history = self._history
         since = history.recovery.ended if history.is_repair and history.recovery else -math.inf
         dead = self._observer.subject.system.find_dead(since)
-        # A caller is only to blame once its store has recovered.
-        excused = set(history.callers) - {find_failed_caller(history, Risk.NO_RECOVERY)}
-        return tuple(node for node in dead if _short_name(node) not in excused)
+        excused = blameless(history)
+        return tuple(node for node in dead if short_name(node) not in excused)
 
     def _have_others_settled(self, dead: tuple[str, ...]) -> bool:
         state = self._observer.read_state()
-        silent = set(map(_short_name, state.unresponsive)).difference(map(_short_name, dead))
+        silent = set(map(short_name, state.unresponsive)).difference(map(short_name, dead))
         if state.wrong or state.missing or silent:
             return False
         if dead not in self._checks:
             workloads = SpotChecker.among(self._observer.workloads or ())
             self._checks[dead] = [workload.watch_catch_up(dead) for workload in workloads]
         return all(has_settled() for has_settled in self._checks[dead])
-
-
-def _short_name(node: str) -> str:
-    """The first replica of `web` is also called `web`."""
-    return node.removesuffix("#1")

@@ -8,13 +8,17 @@ from contextlib import AbstractContextManager, contextmanager
 from copy import deepcopy
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
+from typing import Any, Self, TypeVar
 from weakref import WeakSet
 
+from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError, UnsupportedError
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.problems import Problem, reported, sentences
+from straybit.chaos.history.records import STEADY_PROBE, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
-from straybit.chaos.instruments import HealthCheck, HealthProbe, InstrumentedSystem
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
+from straybit.chaos.trial.forwarding import require_forwarded
+from straybit.chaos.workload.recorder import Recorder
 from straybit.target import Answer, Notice, State, Step, System
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
@@ -66,16 +70,14 @@ class _Plain(InstrumentedSystem):
     probe_advice = "The system's steady() must notice the fault."
 
     def __init__(self, system: System) -> None:
-        self._system = system
-
-    def steady(self) -> Iterable[str]:
-        return self._system.steady()
+        self.backend = system.backend
 
 
 class Guard(InstrumentedSystem):
     """Wraps `system` for one trial, adding timeouts and checks of return values.
 
     Trials cannot share a system, because `notices` returns each notice only once.
+    It forwards every member of the interface. One that it would inherit instead is a TypeError.
     """
 
     def __init__(self, system: System) -> None:
@@ -89,12 +91,48 @@ class Guard(InstrumentedSystem):
         self.drives_after = system.drives_after
         self.application_replicas = system.application_replicas
         self.stalls_change_state = system.stalls_change_state
-        self._instruments = system if isinstance(system, InstrumentedSystem) else _Plain(system)
-        self.probe_advice = self._instruments.probe_advice
-        self.tainted_baseline = self._instruments.tainted_baseline
+        self.call_within_s = system.call_within_s
+        self.trial_budgets = system.trial_budgets
+        self.found_as = system.found_as
+        self.first_probe_s = system.first_probe_s
+        self.is_own = False
+        self.slow_motion = 1  # only the model of S3 has any other
+
+        instruments = system if isinstance(system, InstrumentedSystem) else _Plain(system)
+        self.probe_advice = instruments.probe_advice
+        self.tainted_baseline = instruments.tainted_baseline
+        self.has_tests_own_probe = instruments.has_tests_own_probe
+        self.checksum = instruments.checksum
+        self.probe_log = instruments.probe_log
+        self.uploads = None  # these two belong to one trial
+        self.changes_uploads = False
+
+        self._instruments = instruments
         self._system = system
         self._name = type(system).__name__
         self._exits_before_trial: int | None = None  # set when the trial begins
+        require_forwarded(self, InstrumentedSystem)
+
+    @property
+    def trials(self) -> Any:  # type: ignore[override]  # noqa: ANN401 - as in Managed
+        """The trials of the current test."""
+        return self._system.trials
+
+    def trial(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Any:  # noqa: ANN401 - as in Managed
+        """See Managed."""
+        return self._system.trial(*flips, title=title, aftershock=aftershock)
+
+    def apart(self) -> Self:
+        """See Managed. It runs one trial at a time."""
+        return self
+
+    def with_checksum(self, checksum: str) -> System:
+        """See InstrumentedSystem. It sends no uploads of its own."""
+        return self
+
+    def close(self) -> None:
+        """See System."""
+        self._call("close", self._system.close)
 
     @contextmanager
     def turn(self) -> Iterator[None]:
@@ -117,18 +155,52 @@ class Guard(InstrumentedSystem):
         self.application_replicas = self._system.application_replicas  # may depend on the flips
         return doubts
 
+    def add_flips(self, flips: Sequence[Flip]) -> None:
+        """See InstrumentedSystem."""
+        self._instruments.add_flips(flips)
+        self.application_replicas = self._system.application_replicas
+
+    def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
+        """See InstrumentedSystem."""
+        self._instruments.announce_limits(flips, aftershock=aftershock)
+
     def steady(self) -> Iterable[str]:
         """See System."""
-        return self._check_health(self._system.steady)
+        return list(sentences(self._ask_steady()))
 
-    def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
-        """See InstrumentedSystem."""
-        probes = self._instruments.health_probes(is_disrupted=is_disrupted)
-        return [replace(probe, run=partial(self._check_health, probe.run)) for probe in probes]
+    def _ask_steady(self) -> Iterable[Problem]:
+        return self._unless_crashed(
+            lambda: reported(self._call_for_list("steady", str, self._system.steady)),
+            self._find_exits(),
+        )
 
-    def caller_probes(self, since: float) -> Sequence[HealthProbe]:
+    def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
         """See InstrumentedSystem."""
-        return self._instruments.caller_probes(since)
+        if isinstance(self._instruments, _Plain):
+            return [HealthProbe(STEADY_PROBE, self._ask_steady)]
+        probes = self._instruments.health_probes(is_disrupted=is_disrupted, since=since)
+        return [replace(probe, run=partial(self._run_probe, probe)) for probe in probes]
+
+    def _run_probe(self, probe: HealthProbe) -> Iterable[Problem]:
+        return self._unless_crashed(
+            lambda: self._call_for_list("steady", Problem, probe.run), self._find_exits()
+        )
+
+    def is_tampered_with(self) -> bool:
+        """See InstrumentedSystem."""
+        return self._instruments.is_tampered_with()
+
+    def has_unsent_traffic(self) -> bool:
+        """See InstrumentedSystem. That depends on the uploads of this trial."""
+        return InstrumentedSystem.has_unsent_traffic(self)
+
+    def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
+        """See InstrumentedSystem."""
+        self._instruments.look_for(paths, recorder)
+
+    def read_rotten_objects(self, recorder: Recorder) -> Iterable[str]:
+        """See InstrumentedSystem."""
+        return self._instruments.read_rotten_objects(recorder)
 
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""
@@ -137,11 +209,6 @@ class Guard(InstrumentedSystem):
     def quote_log(self, node: str) -> str:
         """See InstrumentedSystem."""
         return self._instruments.quote_log(node)
-
-    def _check_health(self, check: HealthCheck) -> Iterable[str]:
-        return self._unless_crashed(
-            lambda: self._call_for_list("steady", str, check), self._describe_exits()
-        )
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """See InstrumentedSystem."""
@@ -154,6 +221,10 @@ class Guard(InstrumentedSystem):
     def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
         """See InstrumentedSystem."""
         return self._instruments.suggest_checks(history)
+
+    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
+        """See InstrumentedSystem."""
+        return self._instruments.explain_risks(history, risks)
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem."""
@@ -170,6 +241,22 @@ class Guard(InstrumentedSystem):
     def remember_damage(self) -> None:
         """See InstrumentedSystem."""
         self._instruments.remember_damage()
+
+    def alarms(self) -> Iterable[tuple[str, str]]:
+        """See Managed."""
+        return self._system.alarms()
+
+    def why_blind(self, check: str) -> str:
+        """See Managed."""
+        return self._system.why_blind(check)
+
+    def is_beyond_recovery(self) -> bool:
+        """See Managed."""
+        return self._system.is_beyond_recovery()
+
+    def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:
+        """See Managed."""
+        return self._system.replay_command(flips, budgets)
 
     def why_no_alarm(self) -> str:
         """Raise UnsupportedError."""
@@ -235,10 +322,10 @@ class Guard(InstrumentedSystem):
     def _call(self, method: str, call: Callable[[], T]) -> T:
         return call_guarded(self._name, method, call, self._system.call_within_s)
 
-    def _describe_exits(self) -> Iterator[str]:
-        """Yield a line for each service that has exited by itself since the trial began."""
+    def _find_exits(self) -> Iterator[Problem]:
+        """Yield each service that has exited by itself since the trial began."""
         for exit in self.backend.exits()[self._exits_before_trial :]:
-            yield f"{exit.service} has exited"
+            yield Problem.down(exit.service, "has exited")
 
     def _unless_crashed(self, call: Callable[[], T], fallback: T) -> T:
         """Return the result of `call`, or `fallback` if it raises because a service has exited.
@@ -256,7 +343,7 @@ class Guard(InstrumentedSystem):
             return fallback
 
     def _has_service_exited(self) -> bool:
-        return any(self._describe_exits())
+        return any(self._find_exits())
 
     def _call_for_steps(self, method: str, call: Callable[[], Iterator[Step]]) -> Iterator[Step]:
         steps = iter(self._call(method, call))

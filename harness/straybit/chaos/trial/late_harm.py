@@ -10,11 +10,13 @@ from straybit.backends import BackendError
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import fault_began_at
 from straybit.chaos.errors import InvalidTrial, LateHarmError, TargetError
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.probe_choice import basic_probes
 from straybit.chaos.trial.prober import OVERRUN_FACTOR, Prober
 from straybit.target import Backend, Exit
 from straybit.waiting import waiting_for
@@ -120,8 +122,8 @@ def _await_working(
 
 def _check_health(system: InstrumentedSystem) -> Sequence[str]:
     try:
-        for probe in system.health_probes(is_disrupted=False):
-            if not probe.overwrites and (problems := tuple(probe.run())):
+        for probe in basic_probes(system):
+            if not probe.overwrites and (problems := sentences(probe.run())):
                 return problems
     except TargetError as error:
         return [str(error)]

@@ -96,7 +96,8 @@ class Observer:
         history, subject = self.history, self.subject
         replicas = subject.system.application_replicas
         history.application_replicas = None if replicas is None else tuple(replicas)
-        history.callers = tuple(probe.caller for probe in subject.system.caller_probes(0.0))
+        probes = subject.system.health_probes(is_disrupted=False)
+        history.dependents = tuple(dict.fromkeys(one.dependent for one in probes if one.dependent))
         history.changes_uploads = subject.system.changes_uploads
         if (uploads := subject.system.uploads) is not None:
             history.left_out = tuple(uploads.describe_left_out())
@@ -107,8 +108,7 @@ class Observer:
         self.history.why_no_data = start.why_none
         if start.workloads is not None:
             self.history.surveys = start.workloads.surveys
-            for workload in start.workloads:
-                workload.join(self.history)
+            self.history.workloads += [workload.layout for workload in start.workloads]
             self.fetch_log()
         if start.is_doubt:
             self.history.unsteady += (start.why_none,)
@@ -308,6 +308,10 @@ class Observer:
     def cut_off(self) -> set[str]:
         """Return the services that an active fault takes away."""
         return self._log.cut_off()
+
+    def is_whole(self) -> bool:
+        """Return whether no service is down or cut off on purpose."""
+        return not (self.cut_off() or self.subject.stopped())
 
     def _keep_sample(self, state: State) -> None:
         """Keep a state for the next comparison. Another thread calls this."""

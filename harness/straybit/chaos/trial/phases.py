@@ -10,7 +10,7 @@ import msgspec
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.record import judge_history, make_record
 from straybit.chaos.checkers.recovery import check_recovery
-from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.errors import InvalidTrial, LaggingReplicaError, Retry
 from straybit.chaos.faults.fault import Fault, FaultLog
 from straybit.chaos.faults.plan import BoundStep, bind_flip
 from straybit.chaos.history.operations import TrialStage
@@ -25,6 +25,7 @@ from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial import lifecycle
 from straybit.chaos.trial.aftershock import run_aftershock
 from straybit.chaos.trial.budgets import budgets_with
+from straybit.chaos.trial.deadline import load_of
 from straybit.chaos.trial.failures import with_context
 from straybit.chaos.trial.fault_driver import FaultDriver
 from straybit.chaos.trial.late_harm import LateHarmWatch
@@ -266,8 +267,9 @@ class Phases:
             begin_workload = self._cleanup.enter_context(reservation)
         with waiting_for("a steady cluster before the fault", timeout_s):
             problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
-        with waiting_for("the first writes to be stored"):
-            workload_start = WorkloadStart(why_none=problems[0]) if problems else begin_workload()
+        workload_start = (
+            WorkloadStart(why_none=problems[0]) if problems else self._store_first(begin_workload)
+        )
 
         list(system.notices())  # discard what was noticed before the trial
         checkpoint = Checkpoint.take(system.backend, system.golden())
@@ -284,6 +286,21 @@ class Phases:
         self._suspects = self._subject.earlier.unnoticed_flips[-1:]
         start = self._options.start
         self.history.start = self._clock.now() if start is None else start
+
+    @waiting_for("the first writes to be stored")
+    def _store_first(self, begin_workload: Callable[[], WorkloadStart]) -> WorkloadStart:
+        """A replica that does not get them fails the trial, unless the machine was busy."""
+        watch = self._system.backend.watch_host()
+        try:
+            with watch if self._workloads is not None else nullcontext():
+                return begin_workload()
+        except LaggingReplicaError as error:
+            self._late_harm.check()  # that can name the fault which has caused it
+            load = load_of(watch)
+            if not load.was_busy:
+                raise
+            cause = load.excuse or load.overload or load.crowding
+            raise InvalidTrial(f"{cause}, and {error}", retry=Retry.SLOWER) from None
 
     def _timeout_s(self, budget: str) -> float:
         return self._subject.timeout_s(self.budgets, budget)

@@ -8,15 +8,13 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 
-from straybit.chaos.checkers.callers import find_failed_caller, stores_work_since
 from straybit.chaos.checkers.damage import excused_span
-from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.dependents import own_budget_since
 from straybit.chaos.checkers.full_copies import has_unread_copy
 from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
     AUDIT_PROBE,
-    TESTS_OWN_PROBE,
     WRITE_PROBE,
     ProbeResult,
     ProbeRound,
@@ -29,12 +27,10 @@ from straybit.chaos.trial.dead_nodes import DeadNodeWatch
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.full_copies import await_receipts
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.probe_choice import ProbeChoice, basic_probes
 from straybit.chaos.trial.workload_probes import (
     find_lag,
     has_lost_writes,
-    proxy_probes,
-    symptom_probes,
-    write_probes,
 )
 from straybit.waiting import waiting_for
 
@@ -71,7 +67,7 @@ class Prober:
         self._extra = extra
         self._has_looked_for_loss = False
         self._dead_nodes = DeadNodeWatch(observer)
-        self._state = HealthProbe("state", lambda: observer.read_state().problems)
+        self._choice = ProbeChoice(observer)
 
     # -- during a fault ----------------------------------------------------------------------------
 
@@ -83,14 +79,8 @@ class Prober:
 
     def look_for_symptom(self) -> tuple[str, ...]:
         """Run one round of the probes that can notice a fault, and return its problems."""
-        probes = self._subject.system.health_probes(is_disrupted=True)
-        symptoms = [probe for probe in probes if probe.is_symptom]
-        if symptoms[0].name != TESTS_OWN_PROBE:  # that one alone says what is broken
-            symptoms = [*self._with_state(symptoms), *symptom_probes(self._observer)]
-        symptoms += self._observer.probes_of_faults()
-        return self._run_round(
-            symptoms, reads_all=len(self._history.periods) > 1 and not self._history.is_repair
-        )
+        reads_all = len(self._history.periods) > 1 and not self._history.is_repair
+        return self._run_round(self._choice.for_symptoms(), reads_all=reads_all)
 
     def await_symptom(self) -> str:
         """Wait until a fault shows, and return its first symptom; "" if there is none in time."""
@@ -117,7 +107,7 @@ class Prober:
         """Wait for one good round of probes. A node may still be catching up by then."""
 
         def is_back() -> bool:
-            probes = self._with_state(self._health_probes())
+            probes = self._choice.for_interlude()
             problems = self._run_round(probes, stage=TrialStage.INTERLUDE)
             return not problems or self.has_reached_limit() or self._dead_nodes.is_wait_in_vain()
 
@@ -127,7 +117,7 @@ class Prober:
 
     def check_caught_up(self, since: float, *, only: HealthProbe | None) -> tuple[str, ...]:
         """Run all probes, and look for the writes from before `since`; or run `only` one probe."""
-        probes = [only] if only else self._with_state(self._health_probes())
+        probes = [only] if only else self._choice.for_interlude()
         problems = self._run_round(probes, stage=TrialStage.INTERLUDE)
         return problems if problems or only else self._check_lag(since)
 
@@ -151,7 +141,7 @@ class Prober:
         # As at the end of a trial, the data is read once the probes pass, until it is complete.
         is_catching_up = not good and bool(rounds) and rounds[-1].is_audit
         if not is_catching_up:
-            probes = self._with_state(self._health_probes())
+            probes = self._choice.for_interlude()
             if self._run_round(probes, stage=TrialStage.INTERLUDE) or good:
                 return
         self._check_lag(since)
@@ -215,7 +205,7 @@ class Prober:
                 also_at=since + budget_s + OVERDUE_S,
                 give_up=partial(self._should_give_up, deadline, budget_s, since),
             )
-        if self._history.probes[-1].results[-1].name != self._state.name:
+        if self._history.probes[-1].results[-1].name != self._choice.state.name:
             self._observer.read_state()
 
     def _limit_workload(self, latest: ProbeRound) -> None:
@@ -233,34 +223,12 @@ class Prober:
 
     def check_recovered(self) -> tuple[str, ...]:
         """Run one round of all probes, and return its problems."""
-        probes = self._with_state([*self._health_probes(), *self._extra])
-        probes += self._caller_probes()
+        probes = self._choice.for_recovery(self._extra)
         return self._run_round(probes, always_state=self._counts_passing_damage())
-
-    def _caller_probes(self) -> list[HealthProbe]:
-        """These come last, so that a failure of theirs shows that the stores work."""
-        system = self._subject.system
-        since = stores_work_since(self._history)
-        probes = [*proxy_probes(self._observer), *system.caller_probes(since)]
-        is_incomplete = bool(probes) and (self._observer.cut_off() or self._subject.stopped())
-        return [] if is_incomplete or system.has_tests_own_probe else probes
 
     def check_health(self) -> tuple[str, ...]:
         """Run one round without the state, and return its problems."""
-        return self._run_round(self._subject.system.health_probes(is_disrupted=False))
-
-    def _health_probes(self) -> Sequence[HealthProbe]:
-        # A trial does not wait for the return of a service that its test has left down.
-        is_disrupted = self._history.is_repair or (
-            self._was_disrupted() and not self._observer.cut_off()
-        )
-        probes = self._subject.system.health_probes(is_disrupted=is_disrupted)
-        if probes[0].name != TESTS_OWN_PROBE:
-            probes = [*probes, *write_probes(self._observer)]
-        return [*self._observer.probes_of_faults(), *probes]
-
-    def _was_disrupted(self) -> bool:
-        return any(period.is_disruptive for period in self._history.periods)
+        return self._run_round(basic_probes(self._subject.system))
 
     def _counts_passing_damage(self) -> bool:
         """Return False if only the final state matters. Reading others would delay the probes."""
@@ -298,8 +266,8 @@ class Prober:
         round_began = history.probes[-1].results[0].began
         if has_crashed or (wrong and self._counts_passing_damage()):
             return deadline.is_due(round_began)
-        if find_failed_caller(history, Risk.NO_RECOVERY):  # it gets a whole budget, but no overrun
-            own_deadline = self._observer.deadline(budget_s, since=stores_work_since(history))
+        if (own_since := own_budget_since(history)) is not None:  # without an overrun
+            own_deadline = self._observer.deadline(budget_s, since=own_since)
             return own_deadline.has_passed(round_began) or deadline.has_passed(round_began)
         return deadline.has_passed(round_began) or self._is_loss_final(budget_s, since)
 
@@ -316,12 +284,6 @@ class Prober:
 
     # -- one round ---------------------------------------------------------------------------------
 
-    def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
-        """Add the state just before the probes that could repair it."""
-        readers = [probe for probe in probes if not probe.overwrites]
-        writers = [probe for probe in probes if probe.overwrites]
-        return [*readers, self._state, *writers]
-
     def _run_round(
         self,
         probes: Iterable[HealthProbe],
@@ -334,16 +296,17 @@ class Prober:
 
         With `reads_all`, so is everything that cannot overwrite damage.
         """
-        results = []
-        problems: tuple[str, ...] = ()
+        results: list[ProbeResult] = []
+        state = self._choice.state
         for probe in probes:
-            is_wanted = not probe.overwrites if reads_all else always_state and probe is self._state
-            if problems and not is_wanted:
+            is_wanted = not probe.overwrites if reads_all else always_state and probe is state
+            if not is_wanted and any(result.failures for result in results):
                 continue
             began = self._clock.now()
-            lines = tuple(map(str, probe.run()))
-            results.append(ProbeResult(probe.name, began, self._clock.now(), lines, probe.caller))
-            problems += lines
-        self._history.probes.append(ProbeRound(stage or self._observer.stage, tuple(results)))
+            failures = tuple(probe.run())
+            ended = self._clock.now()
+            results.append(ProbeResult(probe.name, began, ended, failures, probe.dependent))
+        round_ = ProbeRound(stage or self._observer.stage, tuple(results))
+        self._history.probes.append(round_)
         self._observer.fetch_probe_requests()
-        return problems
+        return round_.problems

@@ -8,9 +8,11 @@ from collections.abc import Callable, Sequence
 from straybit.chaos.checkers.rot import RotFindings
 from straybit.chaos.disks import FileDamage
 from straybit.chaos.faults.fault import Fault
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.history.rot import ReadResult, RotRound
 from straybit.chaos.trial.audit import await_owed
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.probe_choice import basic_probes
 from straybit.chaos.workload.protocol import Owed
 from straybit.waiting import waiting_for
 
@@ -164,8 +166,8 @@ class RotWatch:
         self._observer.fetch_load()
 
     def _check_health(self) -> tuple[str, ...]:
-        for probe in self._observer.subject.system.health_probes(is_disrupted=False):
-            if not probe.overwrites and (problems := tuple(map(str, probe.run()))):
+        for probe in basic_probes(self._observer.subject.system):
+            if not probe.overwrites and (problems := sentences(probe.run())):
                 return problems
         return ()
 

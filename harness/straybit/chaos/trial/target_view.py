@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Any
 
 from straybit.backends.target_host import TargetHost
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.history.records import TESTS_OWN_PROBE
 from straybit.chaos.instruments import CHECKSUM_WITH_WORKLOAD, HealthCheck, HealthProbe
 from straybit.chaos.trial.guard import Guard
@@ -63,11 +63,6 @@ class TargetView(Guard):
         elif self.checks and self._endpoints.by_service:
             self.checks = (*self.checks, *S3_CHECKS)
 
-    @property
-    def trials(self) -> Any:  # type: ignore[override]  # noqa: ANN401 - as in Managed
-        """The trials of the current test."""
-        return self._system.trials
-
     def with_checksum(self, checksum: str) -> TargetView:
         """See InstrumentedSystem."""
         if checksum != DEFAULT_CHECKSUM:
@@ -93,7 +88,7 @@ class TargetView(Guard):
                 "aftershock=True restarts nothing, because this target defines no aftershock. "
                 "Add Restart(NAME) to the faults of the trial."
             )
-        self._instruments.announce_limits(flips, aftershock=aftershock)
+        super().announce_limits(flips, aftershock=aftershock)
 
     @property
     def _s3_services(self) -> list[str]:
@@ -103,9 +98,9 @@ class TargetView(Guard):
         """See System."""
         doubts = list(super().prepare(flips))
         if self._custom_probe is None:
-            doubts += self._endpoints.probe_every_server(self._s3_services)
+            doubts += sentences(self._endpoints.probe_every_server(self._s3_services))
         else:
-            doubts += self._endpoints.probe(self._s3_services)
+            doubts += sentences(self._endpoints.probe(self._s3_services))
             doubts += self.steady()
         if doubts or not flips or self._workload is not None:
             return doubts
@@ -114,8 +109,7 @@ class TargetView(Guard):
 
     def add_flips(self, flips: Sequence[Flip]) -> None:
         """See InstrumentedSystem. Raises InvalidTrial if uploads fail without them."""
-        self._instruments.add_flips(flips)
-        self.application_replicas = self._system.application_replicas
+        super().add_flips(flips)
         if self._workload is None and (failures := self._plan_uploads(flips)):
             raise InvalidTrial(failures[0])
 
@@ -143,13 +137,15 @@ class TargetView(Guard):
         if self._custom_probe is not None:
             with not_the_tests_own():
                 return list(self._custom_probe())
-        return self._endpoints.probe_every_server(self._s3_services) or super().steady()
+        failures = self._endpoints.probe_every_server(self._s3_services)
+        return sentences(failures) or super().steady()
 
-    def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
-        """See InstrumentedSystem."""
+    def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
+        """See InstrumentedSystem. The history names the dependents even if nothing probes them."""
+        probes = list(super().health_probes(is_disrupted=is_disrupted, since=since))
         if self._custom_probe is not None:
-            return [HealthProbe(TESTS_OWN_PROBE, self.steady)]
-        probes = list(super().health_probes(is_disrupted=is_disrupted))
+            dependents = [probe for probe in probes if probe.dependent]
+            return [HealthProbe.of_user(TESTS_OWN_PROBE, self.steady), *dependents]
         if not (services := self._s3_services):
             return probes
         probes.insert(0, HealthProbe("uploads", partial(self._endpoints.probe, services)))

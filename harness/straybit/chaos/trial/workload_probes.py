@@ -6,7 +6,8 @@ import math
 from functools import partial
 
 from straybit.chaos.checkers.ledger import fault_began_at
-from straybit.chaos.checkers.stores import about_store
+from straybit.chaos.checkers.stores import in_store
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.history.records import WORKLOAD_PROBE, WRITE_PROBE
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.observer import Observer
@@ -19,7 +20,7 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
     """Return the probes that report how the workloads have felt a fault."""
     history = observer.history
 
-    def symptoms(workload: TrafficProbe) -> list[str]:
+    def symptoms(workload: TrafficProbe) -> list[Problem]:
         observer.fetch_side_faults()
         outages = [period for period in history.periods if period.is_outage]
         since = min((one.began for one in outages if one.ended is None), default=-math.inf)
@@ -28,25 +29,23 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
     return [HealthProbe(WORKLOAD_PROBE, partial(symptoms, one)) for one in _probing(observer)]
 
 
-def write_probes(observer: Observer) -> list[HealthProbe]:
-    """Return the probes that pass once the nodes take writes as they did before the fault."""
+def recovery_probes(observer: Observer) -> list[HealthProbe]:
+    """Return the probes that pass once the nodes and proxies take writes as they did before."""
 
-    def refusals(workload: TrafficProbe) -> list[str]:
-        is_whole = not (observer.cut_off() or observer.subject.stopped())
-        duties = workload.steady_duties(fault_began_at(observer.history), is_whole=is_whole)
+    def refusals(workload: TrafficProbe) -> list[Problem]:
+        history = observer.history
+        duties = workload.steady_duties(fault_began_at(history), is_whole=observer.is_whole())
         problems = find_unmet(duties, observer.subject.clock)
-        return [about_store(observer.history, workload.layout.name, line) for line in problems]
+        return [in_store(history, workload.layout.name, problem) for problem in problems]
 
-    return [HealthProbe(WRITE_PROBE, partial(refusals, one)) for one in _probing(observer)]
-
-
-def proxy_probes(observer: Observer) -> list[HealthProbe]:
-    """Return the probes that pass once the user's proxies lead to a node that takes writes."""
-    return [
-        HealthProbe(WRITE_PROBE, partial(find_refusal, workload.values, proxy), caller=proxy)
-        for workload in ValueWriter.among(_probing(observer))
+    workloads = _probing(observer)
+    of_nodes = [HealthProbe(WRITE_PROBE, partial(refusals, workload)) for workload in workloads]
+    of_proxies = [
+        HealthProbe(WRITE_PROBE, partial(find_refusal, workload.values, proxy), dependent=proxy)
+        for workload in ValueWriter.among(workloads)
         for proxy in workload.layout.proxies
     ]
+    return [*of_nodes, *of_proxies]
 
 
 def _probing(observer: Observer) -> list[TrafficProbe]:
@@ -62,11 +61,11 @@ def has_lost_writes(observer: Observer, before: float) -> bool:
     return any(workload.is_lost_everywhere(before) for workload in workloads)
 
 
-def find_lag(observer: Observer, since: float) -> list[str]:
-    """Read while the workloads run. Describe each node that lacks a write from before `since`."""
+def find_lag(observer: Observer, since: float) -> list[Problem]:
+    """Read while the workloads run. Return each node that lacks a write from before `since`."""
     fault_at = max(period.began for period in observer.history.periods)
     return [
-        line
+        problem
         for workload in SpotChecker.among(observer.workloads or ())
-        for line in workload.find_lag(fault_at, since=since)
+        for problem in workload.find_lag(fault_at, since=since)
     ]

@@ -10,7 +10,13 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 
-from straybit.chaos.errors import EarlyLossError, InvalidTrial, TargetError, UnsupportedError
+from straybit.chaos.errors import (
+    EarlyLossError,
+    InvalidTrial,
+    LaggingReplicaError,
+    TargetError,
+    UnsupportedError,
+)
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.chaos.workload.catalog import BY_NAME, WORKLOADS, WorkloadType
@@ -175,7 +181,7 @@ class Workloads:
     def begin(self, name: str | None = None) -> WorkloadStart:
         """Replace the current workloads by the usual one, and any that has this `name`.
 
-        They store their first data. Raises EarlyLossError if a store loses some of that,
+        They store their first data. Raises EarlyLossError if a store lacks some of that,
         and InvalidTrial if one must not be written.
         In a storm, the current ones go on instead.
         """
@@ -200,6 +206,8 @@ class Workloads:
         except NotReadyError as error:
             if error.is_loss and must_work and self.fails_on_early_loss:
                 raise EarlyLossError(str(error)) from None
+            if error.is_lag and must_work and self.fails_on_early_loss:
+                raise LaggingReplicaError(str(error)) from None
             return WorkloadStart(why_none=str(error), is_doubt=must_work)
         surveys = (store.survey(self._log.cut_off()) for store in self.stores_in_use)
         return self._start(workloads, tuple(filter(None, surveys)), self._watch_own_data())

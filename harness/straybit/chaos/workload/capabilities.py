@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import AbstractContextManager
 from typing import Self
 
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.kind_probe import Duty
 from straybit.chaos.workload.protocol import Workload
 from straybit.chaos.workload.unique_values import UniqueValues
@@ -72,8 +73,8 @@ class TrafficProbe(Capability):
         """Whether that shows something that the system's own probes do not."""
 
     @abstractmethod
-    def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[str]:
-        """Describe the nodes that worked before `fault_at`, and have failed or lagged `since`."""
+    def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[Problem]:
+        """Return the nodes that worked before `fault_at`, and have failed or lagged `since`."""
 
     @abstractmethod
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
@@ -87,8 +88,8 @@ class SpotChecker(Capability):
     """Can check its data outside an audit."""
 
     @abstractmethod
-    def find_lag(self, fault_at: float, *, since: float) -> Iterable[str]:
-        """Read during the traffic. Describe each node that lacks a write from before `since`."""
+    def find_lag(self, fault_at: float, *, since: float) -> Iterable[Problem]:
+        """Read during the traffic. Return each node that lacks a write from before `since`."""
 
     @abstractmethod
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:

@@ -17,6 +17,7 @@ import tenacity
 
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.operations import Origin, Put, Status, TrialStage
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.connections.quota import Quota
 from straybit.chaos.workload.connections.s3 import Boto3Connection, object_store
 from straybit.chaos.workload.connections.store import Store
@@ -24,6 +25,7 @@ from straybit.chaos.workload.generators import KeySpace, every_kind
 from straybit.chaos.workload.probes import (
     MAX_LOGGED_PROBES,
     ensure_bucket,
+    find_failures,
     making_room,
     probe_objects,
     put,
@@ -202,12 +204,12 @@ class S3Endpoints:
         while self._rejections:
             yield self._rejections.popleft()
 
-    def probe(self, services: list[str]) -> list[str]:
-        """Write and read an object through each service, and return a line for each failure."""
+    def probe(self, services: list[str]) -> list[Problem]:
+        """Write and read an object through each service, and return the failures."""
         with self._probing:
-            return list(filter(None, map(self._probe, services)))
+            return find_failures({service: self._probe(service) for service in services})
 
-    def probe_every_server(self, services: list[str]) -> list[str]:
+    def probe_every_server(self, services: list[str]) -> list[Problem]:
         """Like `probe`, but repeat the upload for each server, in case these take turns.
 
         Uploads that alternate with reads would miss a server that refuses only writes,
@@ -215,7 +217,7 @@ class S3Endpoints:
         """
         probe = partial(self._probe, upload_count=self.servers_in_turn(services))
         with self._probing:
-            return list(filter(None, map(probe, services)))
+            return find_failures({service: probe(service) for service in services})
 
     def servers_in_turn(self, services: Collection[str]) -> int:
         """Return how many servers one of these endpoints must reach, if each is asked by itself."""

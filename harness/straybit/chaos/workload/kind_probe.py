@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
+from functools import partial
 
+from straybit.chaos.history.problems import Problem, ProblemKind, sentences
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S
 from straybit.target import Time
@@ -41,6 +43,7 @@ class Duty:
     """How many failures of a node chance cannot explain."""
     noun: str = ""
     """What messages call the operation, if its kind does not say enough."""
+    store: str = ""
 
 
 class KindProbe:
@@ -58,19 +61,20 @@ class KindProbe:
         return [node for node in self._duty.nodes if node in nodes]
 
     @property
-    def problems(self) -> list[str]:
-        """A line for each way in which the duty is not met."""
+    def problems(self) -> list[Problem]:
+        """Each way in which the duty is not met."""
         kind = self._duty.noun or self._duty.kind
         is_write = kind in (Kind.ADD, Kind.PUT, Kind.SEND)
+        failure = partial(Problem, ProblemKind.FAILED_REQUEST, store=self._duty.store)
         if not self._duty.nodes:
-            return ["all nodes are down"]
+            return [Problem(ProblemKind.DOWN, "all nodes are down", store=self._duty.store)]
         if not self.accepting:
-            problem = "no write is acknowledged" if is_write else f"{kind} no longer works"
-            return [": ".join([problem, *(attempt.error for attempt in self._attempts[-1:])])]
+            sentence = "no write is acknowledged" if is_write else f"{kind} no longer works"
+            return [failure(": ".join([sentence, *(one.error for one in self._attempts[-1:])]))]
         errors = {attempt.node: attempt.error for attempt in self._attempts}
         refused = "writes" if is_write else kind
         return [
-            f"{node} no longer takes {refused}: {errors.get(node, 'no answer')}"
+            failure(f"{node} no longer takes {refused}: {errors.get(node, 'no answer')}", node)
             for node in self._awaited()
         ]
 
@@ -86,9 +90,14 @@ class KindProbe:
         return all(failures) and sum(failures) >= self._duty.max_failures * len(failures)
 
 
-def find_unmet(duties: Iterable[Duty], clock: Time) -> list[str]:
+def find_unmet(duties: Iterable[Duty], clock: Time) -> list[Problem]:
     """Return the problems of the first duty that is not met. Later ones may depend on it."""
     for duty in duties:
         if problems := KindProbe(duty, clock).problems:
             return problems
     return []
+
+
+def describe_unmet(duties: Iterable[Duty], clock: Time) -> tuple[str, ...]:
+    """Return a line for each problem of `find_unmet`."""
+    return sentences(find_unmet(duties, clock))

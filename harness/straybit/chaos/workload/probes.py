@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.workload.connections.keys import KeyConnection
 from straybit.chaos.workload.connections.quota import Quota
 from straybit.chaos.workload.connections.s3_errors import raise_unless_ok
@@ -72,3 +73,9 @@ def put_and_get(service: str, send: Send, upload: S3Request) -> str:
     if fetched.body != upload.body:
         return f"a get through {service} returned a different body than was written"
     return ""
+
+
+def find_failures(results: Mapping[str, str]) -> list[Problem]:
+    """Return a problem for each service whose probe has returned what went wrong."""
+    failures = {service: line for service, line in results.items() if line}
+    return [Problem(ProblemKind.FAILED_REQUEST, line, node) for node, line in failures.items()]

@@ -14,9 +14,9 @@ from typing import ClassVar, Self, TypeVar
 import msgspec
 
 from straybit.chaos.history.operations import Operation, StoreLayout
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.connections.store import Store
-from straybit.chaos.workload.kind_probe import Duty, find_unmet
+from straybit.chaos.workload.kind_probe import Duty, describe_unmet
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 
 T = TypeVar("T")
@@ -32,11 +32,15 @@ LIGHT_FACTOR = 3
 
 
 class NotReadyError(Exception):
-    """A store does not keep the first data of a workload. `is_loss` means that it has lost some."""
+    """A store does not keep the first data of a workload.
 
-    def __init__(self, problem: str, *, is_loss: bool = False) -> None:
+    `is_loss` means that it has lost some, and `is_lag` that one of its replicas does not get it.
+    """
+
+    def __init__(self, problem: str, *, is_loss: bool = False, is_lag: bool = False) -> None:
         super().__init__(problem)
         self.is_loss = is_loss
+        self.is_lag = is_lag
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -101,8 +105,8 @@ class Audit:
 class Owed:
     """What is left after one pass of an audit."""
 
-    lag: Sequence[str] = ()
-    """A line for each sign that the system has not recovered yet."""
+    lag: Sequence[Problem] = ()
+    """Each sign that the system has not recovered yet."""
     is_pending: bool = False
     """Whether another pass could change the verdict."""
     needs_time: bool = True
@@ -154,10 +158,6 @@ class Workload(ABC):
         return None
 
     @abstractmethod
-    def join(self, history: TrialHistory) -> None:
-        """Put the layout where the checker looks for it."""
-
-    @abstractmethod
     def operations(self) -> list[Operation]:
         """Return the log so far."""
 
@@ -199,7 +199,7 @@ class Workload(ABC):
 
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
         """Return probes for after the trial, each of which must pass at some time, in order."""
-        return [partial(find_unmet, self.last_duties(), self.clock)]
+        return [partial(describe_unmet, self.last_duties(), self.clock)]
 
     # -- in a storm --------------------------------------------------------------------------------
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 from functools import partial
 
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.connections.keys import BatchReader
 from straybit.chaos.workload.connections.store import UsersProxy
@@ -63,7 +64,8 @@ def _write_round(values: UniqueValues, proxy: str, stage: TrialStage) -> Iterato
         yield values.write(proxy, stage).error
 
 
-def find_refusal(values: UniqueValues, proxy: str) -> list[str]:
-    """Return a line unless all of several writes through a proxy succeed."""
+def find_refusal(values: UniqueValues, proxy: str) -> list[Problem]:
+    """Return a problem unless all of several writes through a proxy succeed."""
     error = next(filter(None, _write_round(values, proxy, TrialStage.FAULT)), "")
-    return [f"writes through {proxy} fail: {error}"] if error else []
+    sentence = f"writes through {proxy} fail: {error}"
+    return [Problem(ProblemKind.FAILED_REQUEST, sentence, proxy)] if error else []

@@ -12,8 +12,8 @@ def explain_error(error: BaseException) -> str:
     """Return the message, with a first line that needs no glossary."""
     if isinstance(error, InvalidTrial) and not isinstance(error, TargetError):
         advice = "This test neither passed nor failed."
-        if error.retry is not Retry.NEVER:
-            advice += " Run it again when the machine is less busy."
+        if error.retry is not Retry.NEVER:  # if a load was measured, the explanation names it
+            advice += " Run it again."
         return f"No verdict: {error.explanation}\n{advice}"
     if isinstance(error, TrialFailed) and (risks := risks_behind(error)):
         headline = summarize_harm(TrialFindings(history_behind(error)), risks)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from straybit.chaos.checkers.callers import find_failed_caller
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
+from straybit.chaos.checkers.dependents import find_failed_dependent
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.keys.harm import Harm, check_keys
 from straybit.chaos.checkers.keys.logs import hot_key_logs
@@ -91,7 +91,7 @@ def _in_own_words(findings: TrialFindings, risk: Risk) -> str:
 
 
 def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
-    callers = {risk: find_failed_caller(findings.history, risk) for risk in risks}
+    callers = {risk: find_failed_dependent(findings.history, risk) for risk in risks}
     yield from (_OF_CALLERS[risk].format(caller) for risk, caller in callers.items() if caller)
     risks = [risk for risk in risks if not callers[risk]]
     if Risk.CRASH in risks:

@@ -111,7 +111,7 @@ def _require_same_target(jobs: Sequence[Job]) -> None:
                 continue
             targets = f"{job.head.target} and {other.head.target}"
             if job.head.target == other.head.target:
-                targets = f"two files named {job.head.target}, with different contents"
+                targets = f"two versions of {job.head.target}, or of a compose file that it uses"
             raise ValueError(
                 f"{job.folder} and {other.folder} have tested different targets: {targets}. "
                 "Merge the folders of each target separately."

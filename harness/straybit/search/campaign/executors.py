@@ -17,6 +17,7 @@ from straybit.engine.experiment.confirm import once
 from straybit.engine.experiment.loop import NO_LIMITS, ExperimentLimits, run_experiment, run_inline
 from straybit.engine.experiment.model import Executor, Probe
 from straybit.engine.experiment.pool import MAX_WORKER_DEATHS, PoolExecutor
+from straybit.inputs.errors import UserError
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.search.campaign.spec import TrialSpec
@@ -33,7 +34,7 @@ SIMULATED_TRIALS_PER_LANE = 4
 CONNECT_TIMEOUT_S = 10.0
 
 
-class ExecutorError(RuntimeError):
+class ExecutorError(UserError):
     """No worker can run trials. The message says why and what to do."""
 
 

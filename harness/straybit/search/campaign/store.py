@@ -13,6 +13,7 @@ import google_crc32c
 import msgspec
 
 from straybit.disk import DiskFull
+from straybit.inputs.errors import UserError
 from straybit.journal.file import intact_records
 from straybit.journal.head import describe_run
 from straybit.journal.records import Campaign, Detail, JournalRecord, RunStarted, Trial, TrialKind
@@ -31,7 +32,7 @@ CREATE TABLE trials (
 """
 
 
-class StoreError(RuntimeError):
+class StoreError(UserError):
     """A folder lacks a campaign, or already contains one. The message says why and what to do."""
 
 

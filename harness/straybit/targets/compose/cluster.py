@@ -64,7 +64,7 @@ def compose_site(system: ComposeSystem) -> Site:
         keep_data=partial(_keep_data, system),
         check_replacements=ReplacementCheck(system),
         instance_of=host.instance_of,
-        probe_node=lambda node: system.health.failure_of(container_of(node)),
+        probe_node=lambda node: system.health.describe_failure(container_of(node)),
     )
 
 

@@ -36,7 +36,8 @@ from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.first_try import check_text, try_description
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.nodes import compose_system
-from straybit.targets.compose.system.system import ComposeSystem, describe_failure
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit.targets.compose.system.traffic_answers import FailedCommand, describe_failure
 from straybit_faults.client import ProxyError
 
 TRAFFIC_TIMEOUT_S = 15.0
@@ -228,7 +229,7 @@ def _run_in_containers(services: ComposeServices, commands: Mapping[str, str]) -
         try:
             services.shell(service, command, key="traffic")
         except BackendError as error:
-            return [Answer(request="the traffic", lost=True, error=str(error))]
+            return [FailedCommand(request="the traffic", lost=True, error=str(error), node=service)]
     return []
 
 

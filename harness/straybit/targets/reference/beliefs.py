@@ -10,11 +10,12 @@ Load and timing are not compared.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from ipaddress import IPv4Address
 
 import msgspec
 
+from straybit.chaos.history.problems import Problem, ProblemKind, sentences
 from straybit.target import State
 
 
@@ -143,11 +144,19 @@ def disagreements(
     holder: str, view: Beliefs, announced: Mapping[str, Announcement]
 ) -> tuple[str, ...]:
     """Return a line for each member that `view` lacks, and for each wrong or outdated value."""
-    lines = [f"{holder}'s view lacks {owner}" for owner in sorted(announced.keys() - view.keys())]
+    return sentences(compare_view(holder, view, announced))
+
+
+def compare_view(
+    holder: str, view: Beliefs, announced: Mapping[str, Announcement]
+) -> Iterator[Problem]:
+    """Yield the problems behind `disagreements`."""
+    for owner in sorted(announced.keys() - view.keys()):
+        yield Problem(ProblemKind.BEHIND, f"{holder}'s view lacks {owner}", holder, peers=(owner,))
     for wrong in wrong_values({holder: view}, announced, outdated=True):
         value = f"{wrong.owner}.{wrong.field} = {wrong.value}"
-        lines.append(f"{holder}'s view has {value}, which its owner does not announce")
-    return tuple(lines)
+        sentence = f"{holder}'s view has {value}, which its owner does not announce"
+        yield Problem(ProblemKind.WRONG_STATE, sentence, holder, peers=(wrong.owner,))
 
 
 def _find_wrong(

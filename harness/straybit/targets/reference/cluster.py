@@ -20,6 +20,7 @@ from straybit.backends.stalls import MAX_STALL_FRACTION, HostWatch
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.cluster import Cluster
 from straybit.chaos.faults.host_faults import HostReceipt
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.network import ProxyPerLink, ResettingNetwork
 from straybit.chaos.site import Site
@@ -39,6 +40,7 @@ from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.inspector import (
     ViewInspector,
     error_messages,
+    find_marks,
     find_not_running,
     without_errors,
 )
@@ -432,13 +434,23 @@ class ReferenceCluster(Cluster, OwnBackend):
         `seen` is as in `wrong`.
         `versions` is an option of 0.1, and is ignored: versions are always compared.
         """
+        return sentences(self.find_disagreements(names, tolerate_away=tolerate_away, seen=seen))
+
+    def find_disagreements(
+        self,
+        names: Collection[str] | None = None,
+        *,
+        tolerate_away: bool = False,
+        seen: Mapping[str, View | ControlError] | None = None,
+    ) -> tuple[Problem, ...]:
+        """Return the problems behind `disagreements`."""
         views = self.views(names) if seen is None else seen
         return self._inspector.find_disagreements(views, names, tolerate_away=tolerate_away)
 
     def away(self) -> tuple[str, ...]:
         """Return a line for each service that has exited, or is paused, held or stopped."""
         views = self.views()
-        return (*self._inspector.find_out_of_service(), *find_not_running(views))
+        return sentences([*self._inspector.find_out_of_service(), *find_not_running(views)])
 
     def doubts(self) -> tuple[str, ...]:
         """Return the reasons why no trial can begin.
@@ -457,11 +469,7 @@ class ReferenceCluster(Cluster, OwnBackend):
 
     def marks(self, seen: Mapping[str, View | ControlError] | None = None) -> tuple[str, ...]:
         """Return a line for each member that another one has marked as failed."""
-        lines = []
-        for view in without_errors(self.views() if seen is None else seen).values():
-            for peer in view.marked:
-                lines.append(f"{view.name} has marked {peer} as failed")
-        return tuple(lines)
+        return sentences(find_marks(self.views() if seen is None else seen))
 
     def traces(self) -> Iterator[str]:
         """Yield a line for each unresponsive service, and each change left by an earlier test."""

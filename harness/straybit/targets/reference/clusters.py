@@ -28,29 +28,12 @@ def cluster_config(
     )
 
 
-class Clusters(Pool):
-    """A pool that can start reference clusters.
+class Launcher:
+    """Starts reference clusters. Backends stay open, so that later clusters can reuse them."""
 
-    Backends stay open, so that later clusters can reuse them.
-    """
-
-    def __init__(self, size: int = 1) -> None:
-        super().__init__(size)
+    def __init__(self) -> None:
         self._backends: dict[object, ClusterBackend] = {}
         self._stack = ExitStack()
-
-    def close(self) -> None:
-        """Stop every system, and then every backend."""
-        with self._stack:
-            self._backends.clear()
-            super().close()
-
-    def cluster(self, config: ClusterConfig) -> ReferenceCluster:
-        """Return the running cluster with this configuration if it is clean, or start a new one.
-
-        Raises BackendError.
-        """
-        return self.get(config, lambda: self.launch(config))
 
     def launch(self, config: ClusterConfig) -> ReferenceCluster:
         """Start a cluster that the caller closes. Raises BackendError."""
@@ -60,3 +43,27 @@ class Clusters(Pool):
             self._backends[key] = self._stack.enter_context(open_backend(name))
             self._backends[key].reuses_containers = True
         return self._backends[key].launch(spec)
+
+    def close(self) -> None:
+        """Stop every backend."""
+        self._stack.close()
+
+
+def cluster_in(pool: Pool, config: ClusterConfig) -> ReferenceCluster:
+    """Return the pool's cluster with this configuration if it is clean, or start a new one.
+
+    Raises BackendError.
+    """
+    return pool.get(config, lambda: pool.shared(Launcher).launch(config))
+
+
+class Clusters(Pool):
+    """A pool for reference clusters."""
+
+    def cluster(self, config: ClusterConfig) -> ReferenceCluster:
+        """See `cluster_in`."""
+        return self.get(config, lambda: self.launch(config))
+
+    def launch(self, config: ClusterConfig) -> ReferenceCluster:
+        """See Launcher."""
+        return self.shared(Launcher).launch(config)

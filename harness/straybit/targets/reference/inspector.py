@@ -9,11 +9,12 @@ import msgspec
 
 from straybit.backends.clock import Clock
 from straybit.backends.observers import Observers
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.targets.reference.beliefs import (
     Announcement,
     Oracle,
     WrongValue,
-    disagreements,
+    compare_view,
     wrong_values,
 )
 from straybit.targets.reference.control import Control, ControlError, View
@@ -103,35 +104,36 @@ class ViewInspector:
 
     def find_disagreements(
         self, replies: ViewReplies, names: Collection[str] | None, *, tolerate_away: bool
-    ) -> tuple[str, ...]:
+    ) -> tuple[Problem, ...]:
         """See `ReferenceCluster.disagreements`."""
         expected = member_names(self._cluster.topology)
         if names is not None:
             expected = [name for name in expected if name in names]
 
-        problems = list(error_messages(replies).values())
+        errors = error_messages(replies).items()
+        problems = [Problem(ProblemKind.UNREADABLE, error, name) for name, error in errors]
         for name in expected:
             if name not in self.announced:
-                problems.append(f"{name} has not announced itself yet")
+                problems.append(Problem.down(name, "has not announced itself yet"))
         if not tolerate_away:
             if names is None:
                 problems += self.find_out_of_service()
             problems += find_not_running(replies)
 
-        def compare(announced: Mapping[str, Announcement]) -> list[str]:
+        def compare(announced: Mapping[str, Announcement]) -> list[Problem]:
             known = {name: announced[name] for name in expected if name in announced}
-            differences: list[str] = []
+            differences: list[Problem] = []
             for view in without_errors(replies).values():
                 if view.state == "running":
-                    differences += disagreements(view.name, view.entries, known)
+                    differences += compare_view(view.name, view.entries, known)
             return differences
 
         return (*problems, *self._compare_twice(compare))
 
-    def find_out_of_service(self) -> list[str]:
-        """Return a line for each service that has exited or is paused."""
+    def find_out_of_service(self) -> list[Problem]:
+        """Return each service that has exited or is paused."""
         return [
-            f"{name} is not in service"
+            Problem.down(name, "is not in service")
             for name in service_names(self._cluster.topology)
             if not self._cluster.in_service(name)
         ]
@@ -151,10 +153,20 @@ class ViewInspector:
         return compare(self._oracle.allowing(answered, self._cluster.clock.now()))
 
 
-def find_not_running(replies: ViewReplies) -> list[str]:
-    """Return a line for each service that reports itself as held or stopped."""
+def find_not_running(replies: ViewReplies) -> list[Problem]:
+    """Return each service that reports itself as held or stopped."""
     return [
-        f"{name} is {view.state}"
+        Problem.down(name, f"is {view.state}")
         for name, view in without_errors(replies).items()
         if view.state != "running"
     ]
+
+
+def find_marks(replies: ViewReplies) -> list[Problem]:
+    """Return each member that another one has marked as failed."""
+    problems = []
+    for view in without_errors(replies).values():
+        for peer in view.marked:
+            sentence = f"{view.name} has marked {peer} as failed"
+            problems.append(Problem(ProblemKind.UNHEALTHY, sentence, view.name, peers=(peer,)))
+    return problems

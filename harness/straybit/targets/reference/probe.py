@@ -10,8 +10,9 @@ from contextlib import closing
 from functools import partial
 
 from straybit.chaos.history.operations import Origin
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.steady import EVERY_S, PROBES, Steady, await_steady
-from straybit.chaos.workload.probes import ensure_bucket, probe_objects, put_and_get
+from straybit.chaos.workload.probes import ensure_bucket, find_failures, probe_objects, put_and_get
 from straybit.chaos.workload.recorder import Recorder
 from straybit.targets.reference.cluster import ReferenceCluster
 
@@ -49,15 +50,22 @@ def probe_steady(
     and compare each view with what the members announce.
     A service that is paused, dead or stopped counts as wrong, unless `tolerate_away` is set.
     """
+    return sentences(find_problems(cluster, names, tolerate_away=tolerate_away))
+
+
+def find_problems(
+    cluster: ReferenceCluster, names: Collection[str] | None = None, *, tolerate_away: bool = False
+) -> list[Problem]:
+    """Return the problems behind `probe_steady`."""
     failures = probe_uploads(cluster, names)
-    return (*failures, *cluster.disagreements(names, tolerate_away=tolerate_away))
+    return [*failures, *cluster.find_disagreements(names, tolerate_away=tolerate_away)]
 
 
-def probe_uploads(cluster: ReferenceCluster, names: Collection[str] | None = None) -> list[str]:
+def probe_uploads(cluster: ReferenceCluster, names: Collection[str] | None = None) -> list[Problem]:
     """Write and read an object through each balancer in service, and return the failures."""
     balancers = [name for name in cluster.endpoints() if names is None or name in names]
     results = cluster.side_by_side(lambda name: _put_and_get(cluster, name), balancers)
-    return [failure for failure in results.values() if failure]
+    return find_failures(results)
 
 
 def _put_and_get(cluster: ReferenceCluster, balancer: str) -> str:

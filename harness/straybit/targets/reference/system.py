@@ -10,6 +10,7 @@ from functools import partial
 
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
 from straybit.chaos.faults.faulty_balancer import faulty_balancers
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.history.records import TESTS_OWN_PROBE
 from straybit.chaos.instruments import CHECKSUM_WITH_WORKLOAD, HealthProbe
 from straybit.chaos.trial.budgets import to_seconds
@@ -30,8 +31,8 @@ from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.beliefs import is_permanent, wrong_state
 from straybit.targets.reference.cluster import OperatedSystem, ReferenceCluster
 from straybit.targets.reference.control import ControlError, NodeSilentError
-from straybit.targets.reference.inspector import without_errors
-from straybit.targets.reference.probe import probe_steady, probe_uploads
+from straybit.targets.reference.inspector import find_marks, without_errors
+from straybit.targets.reference.probe import find_problems, probe_steady, probe_uploads
 from straybit.targets.reference.restore import RestoreError, restore
 from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
@@ -116,21 +117,22 @@ class ClusterSystem(OperatedSystem):
                     raise InvalidTrial(message, retry=Retry.SLOWER) from None
                 raise TrialFailed(failure) from None
 
-    def health_probes(self, *, is_disrupted: bool) -> list[HealthProbe]:
+    def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> list[HealthProbe]:
         """See InstrumentedSystem. After a disruption, paused and stopped services count, too."""
         cluster = self._cluster
         if self._custom_probe:
-            return [HealthProbe(TESTS_OWN_PROBE, self.steady)]
+            return [HealthProbe.of_user(TESTS_OWN_PROBE, self.steady)]
         if not is_disrupted:
-            return [HealthProbe("uploads and views", self.steady)]
+            probe = partial(find_problems, cluster, tolerate_away=True)
+            return [HealthProbe("uploads and views", probe)]
         return [
             HealthProbe("views", self._check_views),
             HealthProbe("uploads", lambda: probe_uploads(cluster)),
         ]
 
-    def _check_views(self) -> tuple[str, ...]:
+    def _check_views(self) -> tuple[Problem, ...]:
         views = self._cluster.views()
-        return (*self._cluster.disagreements(seen=views), *self._cluster.marks(views))
+        return (*self._cluster.find_disagreements(seen=views), *find_marks(views))
 
     def is_tampered_with(self) -> bool:
         """See InstrumentedSystem."""

@@ -25,7 +25,7 @@ def history_of(results, *, extra=(), **layout):
     ]
     kill = FaultPeriod(name="kill", began=1, ended=4, services=("a",), is_outage=True)
     stores = [StoreLayout(**layout)]
-    return TrialHistory(budgets={}, log=log, stores=stores, faults=[kill], reverted=4)
+    return TrialHistory(budgets={}, log=log, workloads=stores, faults=[kill], reverted=4)
 
 
 def test_any_node_ends_an_outage():

@@ -17,7 +17,7 @@ from ..histories import REVERTED, outage_history
 def test_load_excuses_unreadable_data_only_for_the_time_that_it_took(budgets, outcome):
     """Here, other programs take half of the time, and the probes pass at once."""
     load = MachineLoad(excuse="the machine was busy", losses=(LostTime(0.0, 100.0, 0.5),))
-    history = outage_history(load=load, stores=(StoreLayout(name="db"),))
+    history = outage_history(load=load, workloads=(StoreLayout(name="db"),))
     change = DatasetChange(dataset=Dataset("topic", "orders"), errors={"a": "it has no leader"})
     read_at = REVERTED + budgets * history.budgets["recovered"]
     history.own_data = (OwnDataCheck(store="db", item="row", changes=(change,), read_at=read_at),)

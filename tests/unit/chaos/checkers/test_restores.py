@@ -47,7 +47,7 @@ def history_of(back, *, replica=None, own_data=(), layout=None, **backup):
     )
     settings = {"replicas": ("a", "b"), "replicates_one_log": True, **(layout or {})}
     store = StoreLayout(name="db", readers=("a", "b"), last_audit=200, backup=record, **settings)
-    return TrialHistory(budgets={}, log=log, stores=[store], own_data=own_data)
+    return TrialHistory(budgets={}, log=log, workloads=[store], own_data=own_data)
 
 
 def ledger_of(history):

@@ -6,7 +6,10 @@ import pytest
 
 from straybit import Flip, Trial
 from straybit.chaos.errors import TargetError
+from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.trial.guard import Guard
+from straybit.chaos.trial.subject import Subject
+from straybit.chaos.trial.target_view import TargetView
 from straybit.target import Answer, System
 
 
@@ -67,3 +70,13 @@ def test_a_trial_waits_for_its_message_as_long_as_the_system_says(cluster, limit
     with trial.phases():
         trial.settle()
     assert cluster.clock.now() - began == pytest.approx(waited_s, abs=0.1)
+
+
+def test_a_member_that_the_guard_does_not_forward_is_an_error(cluster, monkeypatch):
+    """Its default would take the place of the system's own answer."""
+    shop = Shop()
+    shop.backend = cluster
+    monkeypatch.setattr(InstrumentedSystem, "find_visitors", lambda _: (), raising=False)
+    for wrapper in (Guard, TargetView, Subject):
+        with pytest.raises(TypeError, match="does not forward find_visitors"):
+            wrapper(shop)

@@ -9,7 +9,11 @@ import pytest
 
 from straybit import BitFlip, InvalidTrial, TrialFailed
 from straybit.backends.containers.engine import EngineError
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.dependents import find_failed_dependent
 from straybit.chaos.errors import UnknownCheckError
+from straybit.chaos.history.problems import Problem, ProblemKind
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.trial.fault_driver import FaultDriver
 from straybit.chaos.trial.states import Unreadable
 from straybit.chaos.trial.trial import Trial
@@ -903,3 +907,35 @@ def test_a_round_that_the_engine_breaks_off_proves_nothing(shop, monkeypatch, me
     round_.play_round(watch_s=0.1)
     assert round_.record.outcome == "INVALID"
     assert round_.record.why == (message or "the trial was disturbed, for an unknown reason")
+
+
+class ShopWithPage(Shop, InstrumentedSystem):
+    """It has a kind of probe that nothing in a trial knows of: a page, which needs the stores."""
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self.asked = []
+        self.steady_problems = []
+        self.page_problems = []
+
+    def health_probes(self, *, is_disrupted, since=0.0):
+        def ask_store():
+            return [self.steady_problems.pop()] if self.steady_problems else []
+
+        def ask_page():
+            self.asked.append(len(self.steady_problems))
+            return self.page_problems
+
+        return [HealthProbe("page", ask_page, dependent="web"), HealthProbe("store", ask_store)]
+
+
+def test_a_new_kind_of_probe_needs_no_change_in_the_trial(cluster):
+    """That of a dependent runs once the stores work, and its failure is blamed on that service."""
+    shop = ShopWithPage(cluster)
+    shop.steady_problems = [Problem.down("db", "is starting")]
+    shop.page_problems = [Problem(ProblemKind.FAILED_REQUEST, "the page has status 502", "web")]
+    one = trial(shop, raises=False)
+    one.play()
+    assert set(shop.asked) == {0}
+    assert one.history.dependents == ("web",)
+    assert find_failed_dependent(one.history, Risk.NO_RECOVERY) == "web"

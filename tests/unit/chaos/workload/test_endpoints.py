@@ -39,4 +39,7 @@ def test_every_server_must_take_an_upload(monkeypatch, unready):
     monkeypatch.setattr(endpoints, "connect", lambda *_: s3)
 
     expected = [] if unready is None else ["put through lb failed: 503 SlowDownWrite"]
-    assert endpoints.probe_every_server(["lb"]) == expected
+    problems = endpoints.probe_every_server(["lb"])
+    assert [(problem.node, str(problem)) for problem in problems] == [
+        ("lb", one) for one in expected
+    ]

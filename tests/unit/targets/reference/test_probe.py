@@ -113,7 +113,7 @@ def behind(balancer):
     return SimpleNamespace(
         endpoints=lambda: {"lb-1": "http://lb-1"},
         side_by_side=lambda work, names: {name: work(name) for name in names},
-        disagreements=lambda names, **how: asked.append((names, how)) or (),
+        find_disagreements=lambda names, **how: asked.append((names, how)) or (),
         keep=lambda name, make: kept.setdefault(name, kept.get(name) or make()),
         harness_client=lambda _: balancer,
         clock=SimClock(),

@@ -15,9 +15,10 @@ from straybit.chaos.checkers.ledger import FinishedLog, fault_began_at
 from straybit.chaos.checkers.messages import promises, wording
 from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import StoreLog
-from straybit.chaos.checkers.stores import about_store
+from straybit.chaos.checkers.stores import about_store, unread_in
 from straybit.chaos.errors import InvalidTrial, TrialFailed
-from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.operations import DataModel, StoreLayout
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.journal.data_checks import DataCheck, PromiseCheck, PromiseVerdict
 from straybit.outcome import Outcome
 
@@ -37,14 +38,14 @@ class MessageFindings(DataFindings):
     @property
     def layouts(self) -> list[StoreLayout]:
         """See DataFindings."""
-        return self.history.topics
+        return self.history.layouts_of(DataModel.MESSAGES)
 
     @cached_property
     def _topics(self) -> list[TopicFindings]:
         history = self.history
         if history.ended is None:
-            return [TopicFindings(layout, history.log) for layout in history.topics]
-        return _finished_topics(FinishedLog(history.ended, history.log, history.topics))
+            return [TopicFindings(layout, history.log) for layout in self.layouts]
+        return _finished_topics(FinishedLog(history.ended, history.log, self.layouts))
 
     def _lines(self, describe: Callable[[TopicFindings], Iterable[str]]) -> list[str]:
         return [
@@ -83,9 +84,13 @@ class MessageFindings(DataFindings):
         )
 
     @property
-    def unread(self) -> list[str]:
+    def unread(self) -> list[Problem]:
         """See DataFindings."""
-        return self._lines(wording.describe_unread)
+        return [
+            unread_in(self.history, topic.layout.name, line)
+            for topic in self._topics
+            for line in wording.describe_unread(topic)
+        ]
 
     @property
     def doubt(self) -> str:
@@ -113,15 +118,15 @@ class MessageFindings(DataFindings):
             yield "no new message is acknowledged"
         yield from wording.describe_stuck_consumers(topic)
 
-    def describe_unreadable(self) -> Iterator[str]:
+    def find_unreadable(self) -> Iterator[Problem]:
         """See DataFindings."""
         for topic in self._topics:
             for node, error in topic.unreadable.items():
-                yield f"{node} cannot be read: {error}"
+                yield Problem.unreadable(node, error)
 
     def describe_unseen_returns(self) -> Iterable[str]:
         """See DataFindings. A node may refuse to read a damaged file."""
-        return () if self.history.away or self.history.rot else self.describe_unreadable()
+        return () if self.history.away or self.history.rot else sentences(self.find_unreadable())
 
     def read_times(self) -> Iterator[float]:
         """See DataFindings."""
@@ -140,7 +145,7 @@ class MessageFindings(DataFindings):
 
     def describe(self) -> tuple[list[str], list[str]]:
         """See DataFindings."""
-        problems = [*self.harm, *self.unread]
+        problems = [*self.harm, *sentences(self.unread)]
         remarks = [] if problems else self._lines(lambda topic: [wording.describe_intact(topic)])
         for topic in self._topics:
             layout = topic.layout

@@ -18,9 +18,10 @@ from straybit.chaos.checkers.keys import promises
 from straybit.chaos.checkers.keys.examples import check_hot_keys
 from straybit.chaos.checkers.keys.harm import Harm, KeyFindings, check_keys, describe_intact
 from straybit.chaos.checkers.keys.logs import hot_key_logs
-from straybit.chaos.checkers.stores import about_store
+from straybit.chaos.checkers.stores import about_store, unread_in
 from straybit.chaos.errors import InvalidTrial, TrialFailed
-from straybit.chaos.history.operations import Origin, StoreLayout
+from straybit.chaos.history.operations import DataModel, Origin, StoreLayout
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.journal.data_checks import DataCheck, PromiseVerdict
 
 _CHECKS = {
@@ -41,7 +42,7 @@ class HotKeyFindings(DataFindings):
     @property
     def layouts(self) -> list[StoreLayout]:
         """See DataFindings."""
-        return self.history.hot_keys
+        return self.history.layouts_of(DataModel.MIXED)
 
     @cached_property
     def _stores(self) -> list[KeyFindings]:
@@ -67,15 +68,18 @@ class HotKeyFindings(DataFindings):
                 yield keys.store.layout, risk
 
     @property
-    def unread(self) -> list[str]:
+    def unread(self) -> list[Problem]:
         """See DataFindings."""
-        return [self._about(keys, keys.describe_unread()) for keys in self._stores if keys.unread]
+        return [self._unread(keys, keys.describe_unread()) for keys in self._stores if keys.unread]
 
-    def describe_unreadable(self) -> Iterator[str]:
+    def _unread(self, keys: KeyFindings, line: str) -> Problem:
+        return unread_in(self.history, keys.store.layout.name, line)
+
+    def find_unreadable(self) -> Iterator[Problem]:
         """See DataFindings."""
         for keys in self._stores:
             for node, error in keys.errors.items():
-                yield self._about(keys, f"some hot keys cannot be read through {node}: {error}")
+                yield self._unread(keys, f"some hot keys cannot be read through {node}: {error}")
 
     def read_times(self) -> Iterator[float]:
         """See DataFindings."""
@@ -87,7 +91,7 @@ class HotKeyFindings(DataFindings):
 
     def describe(self) -> tuple[list[str], list[str]]:
         """See DataFindings."""
-        problems = [*self.harm, *self.unread]
+        problems = [*self.harm, *sentences(self.unread)]
         remarks = [] if problems else [describe_intact(self._stores)]
         return problems, remarks + [line for keys in self._stores for line in keys.describe_gaps()]
 

@@ -29,11 +29,12 @@ from straybit.chaos.checkers.ledger import (
     telling_reads,
 )
 from straybit.chaos.checkers.readings import StoreLog
-from straybit.chaos.checkers.stores import about_store
+from straybit.chaos.checkers.stores import about_store, unread_in
 from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, TrialFailed, UnsupportedError
-from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.operations import DataModel, StoreLayout
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.journal.data_checks import DataCheck
 
 
@@ -46,7 +47,7 @@ class WriteOnceFindings(DataFindings):
     @property
     def layouts(self) -> list[StoreLayout]:
         """See DataFindings."""
-        return self.history.stores
+        return self.history.layouts_of(DataModel.ONCE)
 
     @cached_property
     def _logs(self) -> list[StoreLog]:
@@ -84,9 +85,15 @@ class WriteOnceFindings(DataFindings):
         return max(len(ledger.read_through) for ledger in self.ledgers)
 
     @property
-    def unread(self) -> list[str]:
+    def unread(self) -> list[Problem]:
         """See DataFindings."""
-        return self._describe_problems(one for one in self.ledgers if not one.has_wrong_data)
+        fault_at = fault_began_at(self.history)
+        return [
+            unread_in(self.history, ledger.store, line)
+            for ledger in self.ledgers
+            if not ledger.has_wrong_data
+            for line in describe_problems(ledger, fault_at)
+        ]
 
     def _describe_problems(self, ledgers: Iterable[LedgerFindings]) -> list[str]:
         fault_at = fault_began_at(self.history)
@@ -96,10 +103,10 @@ class WriteOnceFindings(DataFindings):
             for line in describe_problems(ledger, fault_at)
         ]
 
-    def describe_unreadable(self) -> Iterator[str]:
+    def find_unreadable(self) -> Iterator[Problem]:
         """See DataFindings."""
         for log in self._logs:
-            yield from _describe_unreadable(log)
+            yield from _find_unreadable(log)
 
     def describe_unseen_returns(self) -> Iterator[str]:
         """See DataFindings. Such a node may have lost everything.
@@ -111,7 +118,7 @@ class WriteOnceFindings(DataFindings):
         for log in () if history.away else self._logs:
             may_refuse = bool(history.rot) or not log.audit.keys() <= set(log.layout.readers)
             if not may_refuse or has_only_workload_noticed(history):
-                yield from _describe_unreadable(log)
+                yield from sentences(_find_unreadable(log))
 
     def read_times(self) -> list[float]:
         """See DataFindings."""
@@ -250,10 +257,10 @@ class WriteOnceFindings(DataFindings):
                 )
 
 
-def _describe_unreadable(log: StoreLog) -> Iterator[str]:
+def _find_unreadable(log: StoreLog) -> Iterator[Problem]:
     for node, read in log.audit.items():
         if read.unread and node in log.layout.readers:
-            yield f"{node} cannot be read: {read.error}"
+            yield Problem.unreadable(node, read.error)
 
 
 def _count_within_reach(ledgers: Iterable[LedgerFindings]) -> int:

@@ -14,6 +14,7 @@ from straybit.chaos.checkers.own_data import DatasetHarm, judge_own_data
 from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.history.operations import StoreLayout
 from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.history.problems import Problem, ProblemKind, sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import Dataset
 from straybit.journal.data_checks import DataCheck
@@ -32,7 +33,7 @@ class OwnDataFindings(DataFindings):
         """See DataFindings."""
         history = self.history
         checked = {check.store for check in history.own_data}
-        return [one for one in (*history.stores, *history.topics) if one.name in checked]
+        return [one for one in history.usual_layouts if one.name in checked]
 
     @cached_property
     def _all(self) -> list[DatasetHarm]:
@@ -57,9 +58,14 @@ class OwnDataFindings(DataFindings):
         return self._lines(Risk.LOST_OLD_DATA, Risk.WRONG_DATA)
 
     @property
-    def unread(self) -> list[str]:
+    def unread(self) -> list[Problem]:
         """See DataFindings."""
-        return self._lines(Risk.NO_RECOVERY)
+        harms = [harm for harm in self.proven if harm.risk is Risk.NO_RECOVERY]
+        lines = self._lines(Risk.NO_RECOVERY)
+        return [
+            Problem(ProblemKind.UNREADABLE, line, store=harm.store)
+            for harm, line in zip(harms, lines, strict=False)  # the last line may stand for several
+        ]
 
     def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
         """See DataFindings."""
@@ -68,7 +74,7 @@ class OwnDataFindings(DataFindings):
                 if harm.store == layout.name and harm.risk is not Risk.NO_RECOVERY:
                     yield layout, harm.risk
 
-    def describe_unreadable(self) -> list[str]:
+    def find_unreadable(self) -> list[Problem]:
         """See DataFindings. The workload reports a node that cannot be read at all."""
         return []
 
@@ -84,7 +90,7 @@ class OwnDataFindings(DataFindings):
 
     def describe(self) -> tuple[list[str], list[str]]:
         """See DataFindings. The notes of `add_to` say what was checked."""
-        return [*self.harm, *self.unread], []
+        return [*self.harm, *sentences(self.unread)], []
 
     def find_gaps(self) -> dict[str, str]:
         """See DataFindings. A storm shows the notes of `add_to`, too."""
@@ -158,7 +164,7 @@ def describe_unchecked(history: TrialHistory) -> str:
     """A store may keep the workload's table, and lose one with other settings."""
     is_model = history.traits.is_shared
     checked = {check.store for check in history.own_data}
-    stores = [one for one in (*history.stores, *history.topics) if one.name not in checked]
+    stores = [one for one in history.usual_layouts if one.name not in checked]
     unwatched = [one.name for one in stores if set(one.readers).isdisjoint(history.compared)]
     if is_model or not unwatched:
         return ""

@@ -11,6 +11,7 @@ from typing import ClassVar
 from straybit.chaos.errors import UnknownCheckError
 from straybit.chaos.history.isolation import STANDARD_LEVELS, parse_level
 from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck
 from straybit.outcome import Outcome
@@ -131,12 +132,12 @@ class DataFindings(ABC):
 
     @property
     @abstractmethod
-    def unread(self) -> Sequence[str]:
-        """Lines about the data that no node could show."""
+    def unread(self) -> Sequence[Problem]:
+        """The data that no node could show."""
 
     @abstractmethod
-    def describe_unreadable(self) -> Iterable[str]:
-        """Describe each node that could be read before the fault, and not in the audit."""
+    def find_unreadable(self) -> Iterable[Problem]:
+        """Return the nodes that could be read before the fault, and not in the audit."""
 
     def describe_unseen_returns(self) -> Iterable[str]:
         """Describe those of them for whose return nothing else can vouch."""

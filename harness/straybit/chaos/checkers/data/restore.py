@@ -23,6 +23,7 @@ from straybit.chaos.checkers.restores import Restore, find_restores
 from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.values import value_of
 from straybit.journal.data_checks import DataCheck
 
@@ -150,11 +151,11 @@ class RestoreFindings(DataFindings):
     # -- what the other checkers answer ------------------------------------------------------------
 
     @property
-    def unread(self) -> list[str]:
+    def unread(self) -> list[Problem]:
         """See DataFindings."""
         return []
 
-    def describe_unreadable(self) -> list[str]:
+    def find_unreadable(self) -> list[Problem]:
         """See DataFindings."""
         return []
 

@@ -16,7 +16,7 @@ from straybit.chaos.checkers.data.protocol import (
     Risk,
 )
 from straybit.chaos.checkers.ledger import FinishedLog
-from straybit.chaos.checkers.stores import about_store
+from straybit.chaos.checkers.stores import about_store, unread_in
 from straybit.chaos.checkers.transactions.anomalies import Anomaly, Case
 from straybit.chaos.checkers.transactions.check import (
     IsolationFindings,
@@ -26,12 +26,14 @@ from straybit.chaos.checkers.transactions.check import (
 from straybit.chaos.checkers.transactions.wording import explain_case
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.operations import (
+    DataModel,
     Operation,
     Origin,
     StoreLayout,
     TransactionLayout,
     TrialStage,
 )
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.journal.data_checks import DataCheck, IsolationCase, IsolationCheck
 
 _OF_A_LOSS = (Anomaly.LOST_APPEND, Anomaly.INCOMPATIBLE_ORDERS)
@@ -56,15 +58,15 @@ class TransactionFindings(DataFindings):
     promises = (Promise.ISOLATION, *ISOLATION_LEVELS)
 
     @property
-    def layouts(self) -> list[TransactionLayout]:
+    def layouts(self) -> list[StoreLayout]:
         """See DataFindings."""
-        return self.history.transactions
+        return self.history.layouts_of(DataModel.TRANSACTIONS)
 
     @property
     def _stores(self) -> list[_Checked]:
         """Each fetch gives the history a new log, so an equal one is unchanged even in a trial."""
         history = self.history
-        return _check_stores(FinishedLog(history.ended or 0.0, history.log, history.transactions))
+        return _check_stores(FinishedLog(history.ended or 0.0, history.log, self.layouts))
 
     # -- harm --------------------------------------------------------------------------------------
 
@@ -123,15 +125,15 @@ class TransactionFindings(DataFindings):
         return about_store(self.history, store.layout.name, line)
 
     @property
-    def unread(self) -> list[str]:
+    def unread(self) -> list[Problem]:
         """See DataFindings."""
         return [
-            about_store(self.history, layout.name, f"{found.unread:,} lists could not be read")
+            unread_in(self.history, layout.name, f"{found.unread:,} lists could not be read")
             for layout, found in self._stores
             if found.unread and layout.last_audit and set(layout.readers) - set(layout.left_down)
         ]
 
-    def describe_unreadable(self) -> list[str]:
+    def find_unreadable(self) -> list[Problem]:
         """See DataFindings. The usual workload reports a node that cannot be read at all."""
         return []
 
@@ -148,7 +150,7 @@ class TransactionFindings(DataFindings):
 
     def describe(self) -> tuple[list[str], list[str]]:
         """See DataFindings."""
-        problems = [*(harm.partition("\n")[0] for harm in self.harm), *self.unread]
+        problems = [*(harm.partition("\n")[0] for harm in self.harm), *sentences(self.unread)]
         remarks = []
         for store in self._stores:
             counts = store.findings.contention
@@ -210,7 +212,8 @@ class TransactionFindings(DataFindings):
         """See DataFindings. A fault may keep the store from committing anything."""
         if any(period.is_outage for period in self.history.periods):
             return False
-        logs = (_log_of(one, self.history.log) for one in self.layouts if not one.is_in_storm)
+        alone = [one for one in _with_isolation(self.layouts) if not one.is_in_storm]
+        logs = (_log_of(one, self.history.log) for one in alone)
         return any(measure_contention(log).shortage for log in logs)
 
 
@@ -239,10 +242,13 @@ def _log_of(layout: StoreLayout, log: Sequence[Operation]) -> list[Operation]:
     return [one for one in log if one.origin is Origin.TRANSACTIONS and one.store == layout.name]
 
 
+def _with_isolation(layouts: Sequence[StoreLayout]) -> list[TransactionLayout]:
+    return [layout for layout in layouts if isinstance(layout, TransactionLayout)]
+
+
 @lru_cache(maxsize=1)
 def _check_stores(history: FinishedLog) -> list[_Checked]:
     return [
         _Checked(layout, check_transactions(_log_of(layout, history.log)))
-        for layout in history.stores
-        if isinstance(layout, TransactionLayout)
+        for layout in _with_isolation(history.stores)
     ]

@@ -7,7 +7,15 @@ from collections.abc import Iterable
 from functools import cached_property
 
 from straybit.chaos.checkers.register import ReadVerdict, Register
-from straybit.chaos.history.operations import Get, List, Operation, Origin, PutIf, StoreLayout
+from straybit.chaos.history.operations import (
+    DataModel,
+    Get,
+    List,
+    Operation,
+    Origin,
+    PutIf,
+    StoreLayout,
+)
 from straybit.chaos.history.records import TrialHistory
 
 
@@ -81,4 +89,4 @@ class HotKeyLog:
 
 def hot_key_logs(history: TrialHistory) -> list[HotKeyLog]:
     """Return the operations of the mixed workload on each store."""
-    return [HotKeyLog(layout, history.log) for layout in history.hot_keys]
+    return [HotKeyLog(layout, history.log) for layout in history.layouts_of(DataModel.MIXED)]

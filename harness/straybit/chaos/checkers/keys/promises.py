@@ -14,7 +14,15 @@ from straybit.chaos.checkers.keys.violations import Violation, explain_read, sho
 from straybit.chaos.checkers.keys.witness import explain_impasse
 from straybit.chaos.checkers.ledger import check_ledger, stale_reads, store_logs
 from straybit.chaos.checkers.readings import StoreLog
-from straybit.chaos.history.operations import Get, List, Operation, PutIf, Status, TrialStage
+from straybit.chaos.history.operations import (
+    DataModel,
+    Get,
+    List,
+    Operation,
+    PutIf,
+    Status,
+    TrialStage,
+)
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.journal.data_checks import PromiseVerdict
@@ -47,7 +55,7 @@ class PromiseFindings:
 def check_promises(history: TrialHistory) -> list[PromiseFindings]:
     """Return the verdict on each promise, if the trial had the mixed workload."""
     checks = (check_fresh_reads, check_fresh_listings, check_linearizability)
-    return [check(history) for check in checks] if history.hot_keys else []
+    return [check(history) for check in checks] if history.layouts_of(DataModel.MIXED) else []
 
 
 def check_fresh_reads(history: TrialHistory) -> PromiseFindings:
@@ -68,7 +76,9 @@ def check_fresh_listings(history: TrialHistory) -> PromiseFindings:
         return promise.broken(stale, len(stale))
     promise.stores = [store for store in promise.stores if _has_request(store, List)]
     if not promise.stores:
-        has_failed = any(Kind.LIST in layout.left_out for layout in history.hot_keys)
+        has_failed = any(
+            Kind.LIST in layout.left_out for layout in history.layouts_of(DataModel.MIXED)
+        )
         unchecked = promise.unchecked("the workload has no listings of this store")
         return replace(unchecked, applies=has_failed)
     return promise.held(_LISTINGS, "listings")
@@ -105,7 +115,7 @@ def check_linearizability(history: TrialHistory) -> PromiseFindings:
 def needs_more_reads(history: TrialHistory) -> bool:
     """Return whether stores take writes during a lasting fault, but too few reads could tell."""
     began = [period.applied for period in history.faults if period.ended is None]
-    if not began or not history.hot_keys:
+    if not began or not history.layouts_of(DataModel.MIXED):
         return False
     for store in hot_key_logs(history):
         writes = (write for log in store.keys.values() for write in log.writes if write.is_ok)

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import USUAL_LAG_S
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.workload.connections.broker import ChecksumError
 from straybit.chaos.workload.messages.topic import LogReading, Topic
 from straybit.chaos.workload.messages.traffic import Consumers
@@ -69,7 +70,7 @@ class TopicAudit:
         }
         may_arrive = findings.undelivered and not self._is_queue_drained(findings)
         is_pending = bool(behind or may_answer or may_arrive)
-        return Owed(lag=list(self._describe_lag(findings)), is_pending=is_pending)
+        return Owed(lag=list(self._find_lag_in(findings)), is_pending=is_pending)
 
     def _is_queue_drained(self, findings: TopicFindings) -> bool:
         topic, now = self._topic, self._topic.clock.now()
@@ -95,17 +96,18 @@ class TopicAudit:
             topic.ask_for_backlog(() if self._audit.down else topic.layout.writers)
             if self._audit.goes_on:
                 self._consumers.start()
-        return Owed(lag=list(self._describe_lag(topic.findings())))
+        return Owed(lag=list(self._find_lag_in(topic.findings())))
 
-    def _describe_lag(self, findings: TopicFindings) -> Iterator[str]:
+    def _find_lag_in(self, findings: TopicFindings) -> Iterator[Problem]:
         """A copy may always lack the newest messages."""
         for node, keys in findings.missing.items():
             if any(findings.sent[key].ended < self._audit.since for key in keys):
-                yield f"{node} had not caught up"
+                yield Problem.behind(node)
         for node, error in findings.unreadable.items():
-            yield f"{node} cannot be read: {error}"
+            yield Problem.unreadable(node, error)
         if findings.undelivered:
-            yield "the consumers had not caught up"
+            sentence = "the consumers had not caught up"
+            yield Problem(ProblemKind.BEHIND, sentence, store=findings.layout.name)
 
 
 def sweep(topic: Topic) -> None:

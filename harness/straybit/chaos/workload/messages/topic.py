@@ -11,6 +11,7 @@ from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.history.operations import (
     AskBacklog,
+    DataModel,
     LoggedMessage,
     Operation,
     Origin,
@@ -76,6 +77,7 @@ class Topic(UniqueValues):
         self.name = store.topics.current or ""
         self.layout = StoreLayout(
             name=store.name,
+            model=DataModel.MESSAGES,
             writers=store.nodes_with(Kind.SEND),
             readers=store.nodes_with(Kind.READ_LOG) or store.nodes_with(Kind.RECEIVE),
             is_queue=not store.nodes_with(Kind.READ_LOG),

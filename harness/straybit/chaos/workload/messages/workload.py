@@ -9,7 +9,7 @@ from typing import Self
 
 from straybit.chaos.checkers.availability import find_symptoms, required_writers
 from straybit.chaos.history.operations import Operation
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.capabilities import (
     FlipFollower,
     SpotChecker,
@@ -80,10 +80,6 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         workload.layout = workload.topic.layout = layout
         return workload
 
-    def join(self, history: TrialHistory) -> None:
-        """See Workload."""
-        history.topics.append(self.layout)
-
     def operations(self) -> list[Operation]:
         """See Workload."""
         return self.topic.operations()
@@ -121,7 +117,7 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         """See TrafficProbe."""
         return True
 
-    def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[str]:
+    def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[Problem]:
         """See TrafficProbe."""
         return find_symptoms(self.topic.so_far(), fault_at, since=since)
 
@@ -143,13 +139,13 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         nodes = self.layout.writers
         return [Duty(Kind.SEND, nodes, new_sends, required=required, max_failures=MAX_FAILURES)]
 
-    def find_lag(self, fault_at: float, *, since: float) -> Iterator[str]:
+    def find_lag(self, fault_at: float, *, since: float) -> Iterator[Problem]:
         """See SpotChecker."""
         sent = self.topic.findings().sent.items()
         keys = {key for key, send in sent if send.is_ok and send.ended < since}
         for node in self.layout.replicas:
             if self.topic.lacked_by(node, keys):
-                yield f"{node} had not caught up"
+                yield Problem.behind(node)
 
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
         """See SpotChecker. A follower may not show its last messages before it leads."""

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection
 
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.operations import DataModel, StoreLayout
 from straybit.chaos.workload.connections.store import KeyPath, Store
 from straybit.chaos.workload.once.survey import Survey
 from straybit.chaos.workload.protocol import NotReadyError, Opening
@@ -23,6 +23,7 @@ def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:
     return [
         StoreLayout(
             name=store.name if len(groups) == 1 else f"{store.name} of {', '.join(readers)}",
+            model=DataModel.MIXED,
             writers=tuple(writers),
             readers=readers,
             server_count=store.server_count,

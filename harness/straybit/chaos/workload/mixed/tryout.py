@@ -90,7 +90,7 @@ def _find_writers(keys: LoggedKeys, nodes: Sequence[str]) -> list[str]:
     duty = Duty(Kind.PUT, nodes, KindSender(keys, Kind.PUT, is_fresh=True), max_failures=ATTEMPTS)
     probe = KindProbe(duty, keys.clock)
     if probe.problems:
-        raise TargetError(keys.store.explain(keys.store.application_path, probe.problems[0]))
+        raise TargetError(keys.store.explain(keys.store.application_path, str(probe.problems[0])))
     return probe.accepting
 
 

@@ -17,7 +17,7 @@ from straybit.chaos.history.operations import (
     StoreLayout,
     TrialStage,
 )
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt, Duty
@@ -108,10 +108,6 @@ class HotKeys(Workload):
                 requests.write(Kind.PUT, key)
                 pool.cold.append(key)
 
-    def join(self, history: TrialHistory) -> None:
-        """See Workload."""
-        history.hot_keys.append(self.layout)
-
     def operations(self) -> list[Operation]:
         """See Workload."""
         return self._rounds.operations()
@@ -182,7 +178,7 @@ class HotKeys(Workload):
         if not is_pending:
             self._list_everything()
         return Owed(
-            lag=[f"{node} had not caught up" for node in findings.lagging(audit.since)],
+            lag=[Problem.behind(node) for node in findings.lagging(audit.since)],
             is_pending=is_pending,
             needs_time=findings.is_waiting and not is_overdue,
             shown_at=shown_at,

@@ -22,6 +22,7 @@ from straybit.chaos.history.operations import (
     TrialStage,
     digest_of,
 )
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.workload.connections.connection import Connection, Kind, RefusedError
 from straybit.chaos.workload.connections.keys import BatchReader, KeyConnection, RelayedValues
 from straybit.chaos.workload.connections.store import KeyPath, Store
@@ -185,7 +186,7 @@ class UniqueKeys(UniqueValues):
         deadline = self.clock.now() + timeout_s
         problems: Sequence[str] = ()
         while not is_enough():
-            problems = KindProbe(duty, self.clock).problems
+            problems = sentences(KindProbe(duty, self.clock).problems)
             if self.clock.now() >= deadline or not duty.nodes:
                 break
             if problems:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 
 from straybit.chaos.checkers.readings import Reading, StoreLog, find_owed
 from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.workload.capabilities import Capability
 from straybit.chaos.workload.connections.members import without
 from straybit.chaos.workload.once.keys import UniqueKeys
@@ -70,8 +71,8 @@ class Newcomer:
             self.keys.layout.writers += (self._node,)
         self._send_through([self._node])
 
-    def describe_lack(self) -> Iterator[str]:
-        """Read, and yield a line unless it has what it must."""
+    def find_lack(self) -> Iterator[Problem]:
+        """Read, and yield a problem unless it has what it must."""
         if self._has_all:
             return
         node = self._node
@@ -83,11 +84,12 @@ class Newcomer:
             self._find_shard(log, holdings, shown)
 
         if error := holdings[node].error:
-            yield f"{node} cannot be read: {error}"
+            yield Problem.unreadable(node, error)
         elif not shown:
-            yield f"{node} has none of the data"
+            yield Problem(ProblemKind.BEHIND, f"{node} has none of the data", node)
         elif lacked := self._earlier.intersection(find_owed(log, holdings).get(node, ())):
-            yield f"{node} lacks {len(lacked):,} writes from before its start"
+            sentence = f"{node} lacks {len(lacked):,} writes from before its start"
+            yield Problem(ProblemKind.BEHIND, sentence, node)
         else:
             self._has_all = self.is_replica
             self._use()

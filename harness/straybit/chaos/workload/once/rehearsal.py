@@ -9,7 +9,7 @@ from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import seed, why_unseen
-from straybit.chaos.workload.once.survey import Survey
+from straybit.chaos.workload.once.survey import Survey, describe_filters
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.rehearsal import Rehearsal, ShownValues
 from straybit.chaos.workload.values import value_of
@@ -37,12 +37,17 @@ class KeyRehearsal(Rehearsal):
                 unseen = {*reading.missing, *reading.unread, *reading.changed}
                 shown = [key for key in keys.acknowledged if key not in unseen]
                 if not shown:
-                    yield ": ".join(filter(None, [f"{node} shows no write", reading.error]))
+                    reason = reading.error or self._describe_filters(node)
+                    yield ": ".join(filter(None, [f"{node} shows no write", reason]))
                 elif node not in keys.without_copy:
                     by_node[node] = value_of(shown[0])
 
         problems = await_no_problems(find_problems, keys.clock, timeout_s, every_s=RETRY_INTERVAL_S)
         return ShownValues(by_node, "".join(problems[:1]))
+
+    def _describe_filters(self, node: str) -> str:
+        survey = self._store.survey(())
+        return describe_filters(survey, node).removesuffix(".") if survey else ""
 
     def is_erased_by(self, action: Callable[[], None], timeout_s: float) -> bool:
         """See Rehearsal."""

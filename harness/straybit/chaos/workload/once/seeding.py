@@ -31,10 +31,27 @@ def seed(keys: UniqueKeys, timeout_s: float) -> None:
     log = keys.so_far()
     if loss := describe_early_loss(log, holdings):
         raise NotReadyError(loss, is_loss=True)
+    if lag := _describe_lag(log, holdings, timeout_s):
+        raise NotReadyError(lag, is_lag=True)
     if problem := _why_unready(keys, holdings):
         raise NotReadyError(problem)
     if keys.path.is_surveyed and not keys.path.shards:  # a late replica must stay one
         keys.path.replicas = set(keys.layout.replicas)
+
+
+def _describe_lag(log: StoreLog, holdings: Mapping[str, Reading], waited_s: float) -> str:
+    """Describe a replica that answers, but lacks writes that another node shows.
+
+    If no node shows them, the reads of the description may be to blame.
+    """
+    nowhere = {write.key for write in _shown_nowhere(log, holdings)}
+    for node, keys in find_owed(log, holdings).items():
+        if lacked := [log.promised[key] for key in keys if key not in nowhere]:
+            return (
+                f"{node} no longer shows new writes, although no fault is active: after "
+                f"{waited_s:g} s, it lacks {_describe_share(lacked, log)} that other nodes show"
+            )
+    return ""
 
 
 def _why_unready(keys: UniqueKeys, holdings: Mapping[str, Reading]) -> str:

@@ -146,16 +146,21 @@ class Survey:
         return holders
 
 
-def _why_no_copy(survey: StoreSurvey, node: str) -> str:
-    upstream = survey.nodes[node].follows
+def describe_filters(survey: StoreSurvey, node: str) -> str:
+    """Return advice if a node or its source filters the replication, or an empty string."""
+    upstream = survey.nodes[node].follows if node in survey.nodes else ""
     for name in filter(survey.nodes.__contains__, (node, upstream)):
         if filters := survey.nodes[name].filters:
             return (
                 f"{name} filters the replication with {', '.join(filters)}. "
                 "Set `database` to one that is replicated."
             )
-    return (
-        f"It follows {upstream or 'no node'}. "
+    return ""
+
+
+def _why_no_copy(survey: StoreSurvey, node: str) -> str:
+    return describe_filters(survey, node) or (
+        f"It follows {survey.nodes[node].follows or 'no node'}. "
         "If it is not meant to get new writes at once, remove it from `nodes`."
     )
 

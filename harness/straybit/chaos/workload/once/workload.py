@@ -14,11 +14,11 @@ from straybit.chaos.checkers.confirmation import confirming_reads
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger
 from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, find_owed
 from straybit.chaos.history.operations import Operation, TrialStage
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.capabilities import Rusher, SpotChecker, TrafficProbe
 from straybit.chaos.workload.connections.store import Store
-from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
+from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, describe_unmet
 from straybit.chaos.workload.once.backups import BackupFollower, BackupWitness
 from straybit.chaos.workload.once.bursts import Bursts
 from straybit.chaos.workload.once.fence import has_caught_up
@@ -101,10 +101,6 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         keys.acknowledged = [key for key in earlier.promised if key not in damaged]
         return workload
 
-    def join(self, history: TrialHistory) -> None:
-        """See Workload."""
-        history.stores.append(self.layout)
-
     def operations(self) -> list[Operation]:
         """See Workload."""
         return self.keys.operations()
@@ -174,7 +170,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         """See TrafficProbe."""
         return self.keys.path.write not in self.store.probed_kinds
 
-    def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[str]:
+    def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[Problem]:
         """See TrafficProbe."""
         return find_symptoms(self.keys.steady_so_far(), fault_at, since=since)
 
@@ -209,7 +205,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         kind, nodes = self.keys.path.write, self.layout.writers
         return Duty(kind, nodes, send, required=required, max_failures=max_failures)
 
-    def find_lag(self, fault_at: float, *, since: float) -> Iterator[str]:
+    def find_lag(self, fault_at: float, *, since: float) -> Iterator[Problem]:
         """See SpotChecker. If each key takes a request, only those around the fault are read.
 
         The others are left to the last audit, or a trial would slow down with each fault.
@@ -223,10 +219,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         log = keys.so_far()
         for node, owed in find_owed(log, holdings).items():
             if any(log.puts[key].ended < since for key in owed):
-                yield f"{node} had not caught up"
+                yield Problem.behind(node)
         for node, reading in holdings.items():
             if reading.error and node in self.layout.readers:
-                yield f"{node} cannot be read: {reading.error}"
+                yield Problem.unreadable(node, reading.error)
 
     def is_lost_everywhere(self, before: float) -> bool:
         """See SpotChecker."""
@@ -267,7 +263,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         shown_at = self.clock.now()
 
         ledger = self._confirmed_ledger()
-        lag = self._describe_lag(ledger, audit)
+        lag = self._find_lag_in(ledger, audit)
         may_drop = ledger.has_fewer_copies and not audit.down
         # No later read can undo a change, but a missing write may still be on its way.
         may_improve = audit.has_recovered and (bool(lag) or may_drop) and not ledger.changed
@@ -302,17 +298,19 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         keys = [key for key in self.keys.all() if key in lacked]
         return [*keys[:1], *keys[-1:]] if self.keys.path.reads_singly else keys
 
-    def _describe_lag(self, ledger: LedgerFindings, audit: Audit) -> list[str]:
+    def _find_lag_in(self, ledger: LedgerFindings, audit: Audit) -> list[Problem]:
         """New writes may always lag."""
-        lines = []
+        problems = []
         if any(write.ended < audit.since for write in ledger.lost):
-            lines.append(f"{', '.join(ledger.lost_on) or self.layout.name} had not caught up")
+            name = self.layout.name
+            everywhere = Problem(ProblemKind.BEHIND, f"{name} had not caught up", store=name)
+            problems.append(Problem.behind(*ledger.lost_on) if ledger.lost_on else everywhere)
         if any(write.ended < audit.since for write in ledger.split):
-            lines.append(f"{', '.join(ledger.split_on)} had not caught up")
+            problems.append(Problem.behind(*ledger.split_on))
         for node, error in ledger.unreadable.items():
             if node in self.layout.readers and node not in audit.down:
-                lines.append(f"{node} cannot be read: {error}")
-        return lines
+                problems.append(Problem.unreadable(node, error))
+        return problems
 
     # -- outside a trial ---------------------------------------------------------------------------
 
@@ -359,7 +357,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
             lines = [f"{one.node} cannot be read: {one.error}" for one in failed]
             return [*lines, *filter(None, [why_unseen(keys.so_far(), holdings)])]
 
-        return [partial(find_unmet, [duty], self.clock), read]
+        return [partial(describe_unmet, [duty], self.clock), read]
 
     # -- in a storm --------------------------------------------------------------------------------
 
@@ -373,7 +371,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         self._changes = 1
         self._pause_load(is_paused=False)
         duty = self._duty(partial(keys.write_through, stage=TrialStage.BASELINE), required=())
-        probe = partial(find_unmet, [duty], self.clock)
+        probe = partial(describe_unmet, [duty], self.clock)
         if problems := await_no_problems(probe, self.clock, round_.timeout_s):
             raise NotReadyError(problems[0])
 

@@ -12,7 +12,7 @@ from straybit.chaos.checkers.transactions.lists import Lists
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.isolation import Isolation
 from straybit.chaos.history.operations import Operation, TransactionLayout
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.connections.store import Store
@@ -83,10 +83,6 @@ class Transactions(Workload):
         )
         return [cls(store, layout, opening.clock, random.Random(opening.dice.random()))]
 
-    def join(self, history: TrialHistory) -> None:
-        """See Workload."""
-        history.transactions.append(self.layout)
-
     def operations(self) -> list[Operation]:
         """See Workload."""
         return self._judged.log.operations()
@@ -139,7 +135,7 @@ class Transactions(Workload):
         self._pending = {node: sorted(keys[node]) for node in nodes}
         is_hopeless = is_late or (is_fenced and not any(unread.values()))
         return Owed(
-            lag=[f"{node} had not caught up" for node in nodes if keys[node]],
+            lag=[Problem.behind(node) for node in nodes if keys[node]],
             is_pending=any(keys.values()) and not is_hopeless,
             shown_at=shown_at,
         )

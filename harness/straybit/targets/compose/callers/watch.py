@@ -14,6 +14,7 @@ from functools import partial
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.problems import Problem, ProblemKind, sentences
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.compose.attach.trial_links import ComposeLinks
@@ -115,7 +116,7 @@ class CallerWatch:
         services = self._services
         wait = partial(
             await_no_problems,
-            partial(self._find_problems, name, since),
+            lambda: sentences(self._find_problems(name, since)),
             LIVE,
             every_s=SETTLE_S,
         )
@@ -130,30 +131,30 @@ class CallerWatch:
     # -- after its faults --------------------------------------------------------------------------
 
     def probes(self, since: float) -> list[HealthProbe]:
-        """See `InstrumentedSystem.caller_probes`."""
+        """Return one for each container. Its stores have worked from `since`."""
         return [
-            HealthProbe("callers", partial(self._probe, name, since), caller=name)
+            HealthProbe("callers", partial(self._probe, name, since), dependent=name)
             for name in self._containers
             if name not in self._broken
         ]
 
-    def _probe(self, name: str, since: float) -> list[str]:
+    def _probe(self, name: str, since: float) -> list[Problem]:
         problems = self._find_problems(name, since)
         self._services.stalled.discard(name)
         if problems:
             self._services.stalled.add(name)
         return problems
 
-    def _find_problems(self, name: str, since: float) -> list[str]:
+    def _find_problems(self, name: str, since: float) -> list[Problem]:
         services, settings = self._services, self._settings_of(name)
         if (status := services.status(name)) != "running":
             exit = services.ended(name)
             last_words = f'; its last log line: "{services.last_line(exit)}"' if exit else ""
-            return [f"{name} is {status}{last_words}"]
+            return [Problem.down(name, f"is {status}{last_words}")]
         if failure := self._health.failure_of(name):
             return [failure]
-        if settings.target and (failure := why_get_fails(services, name, *settings.target)):
-            return [failure]
+        if settings.target and (reason := why_get_fails(services, name, *settings.target)):
+            return [Problem(ProblemKind.FAILED_REQUEST, reason, name)]
         problems = list(self._find_missing_requests(name, since))
         if problems and self._traffic.has_gap:
             self.left_out.setdefault(name, f"{name} sent more than the proxies can record")
@@ -162,7 +163,7 @@ class CallerWatch:
             services.proxies.close_gaps()
         return problems
 
-    def _find_missing_requests(self, name: str, since: float) -> Iterator[str]:
+    def _find_missing_requests(self, name: str, since: float) -> Iterator[Problem]:
         log, caller = self._traffic.read(), self._traffic.node_of(name)
         for store, kinds in self._settings_of(name).requests.items():
             callees = self._traffic.nodes_of(self._services_of(store))
@@ -176,4 +177,4 @@ class CallerWatch:
             requests = log.requests(caller, since=since)
             if failed := [one for one in requests if one.error and one.callee in callees]:
                 line += f"; {failed[-1].callee} answers it with the error {failed[-1].error}"
-            yield line
+            yield Problem(ProblemKind.FAILED_REQUEST, line, name)

@@ -13,6 +13,7 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import Config
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 
@@ -53,17 +54,17 @@ class ContainerHealth:
         has_own_command = service_of(name) in self._services.description.healthy
         return None if has_own_command else self._driver_probe(name)
 
-    def absent(self) -> list[str]:
-        """Return a line for each container that is not running. Raises BackendError."""
-        lines = []
+    def absent(self) -> list[Problem]:
+        """Return each container that is not running. Raises BackendError."""
+        problems = []
         for name in self._services.names:
             status = self._services.status(name)
             if status != "running" and self._counts(name):
-                lines.append(f"{name} is {status}")
-        return lines
+                problems.append(Problem.down(name, f"is {status}"))
+        return problems
 
-    def failures(self) -> list[str]:
-        """Return a line for each command that fails or times out."""
+    def failures(self) -> list[Problem]:
+        """Return a problem for each command that fails or times out."""
         calls = [partial(self.failure_of, name) for name in self._names if self.has_command(name)]
         results = LIVE.together(calls, at_once=MAX_COMMANDS_AT_ONCE)
         return [failure for failure in results if failure]
@@ -72,19 +73,24 @@ class ContainerHealth:
         """Return whether a container has a `healthy`, a driver or a `healthcheck`."""
         return bool(self._driver_of(name) or self._command_of(name))
 
-    def failure_of(self, name: str) -> str:
-        """Return how the command of one container fails; "" if it passes, or if there is none."""
+    def failure_of(self, name: str) -> Problem | None:
+        """Return how the command of one container fails; None if it passes, or there is none."""
         services = self._services
         if name not in services.names and service_of(name) not in services.description.healthy:
-            return ""  # a job that has finished
+            return None  # a job that has finished
         ask_driver = self._driver_of(name)
         if ask_driver and services.is_down_on_purpose(name):
-            return f"{name} is not running"  # a paused one would let the driver time out
+            return Problem.down(name, "is not running")  # a paused one would let it time out
         if not (reason := ask_driver() if ask_driver else self._run(name)):
-            return ""
-        return (
-            f"{name} is unhealthy: {reason}" if services.running(name) else f"{name} is not running"
-        )
+            return None
+        if not services.running(name):
+            return Problem.down(name, "is not running")
+        output = "" if ask_driver else reason
+        return Problem(ProblemKind.UNHEALTHY, f"{name} is unhealthy: {reason}", name, output=output)
+
+    def describe_failure(self, name: str) -> str:
+        """Return the sentence of `failure_of`, or an empty string."""
+        return str(self.failure_of(name) or "")
 
     def _run(self, name: str) -> str:
         try:

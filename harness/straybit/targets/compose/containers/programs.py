@@ -13,7 +13,7 @@ from straybit.backends.containers.engine import Engine
 from straybit.chaos.steady import await_no_problems
 from straybit.stores.catalog import known_stores
 from straybit.stores.facts import KnownStore
-from straybit.stores.roles import has_process, store_in
+from straybit.stores.roles import has_process, store_in, without_emulator
 from straybit.targets.compose.containers.group import READY_S, ContainerGroup
 
 JOB_S = 30.0
@@ -30,7 +30,7 @@ def command_lines(engine: Engine, container: ContainerDetails) -> list[str]:
         table = engine.ask(lambda api: api.top(container.id), "its processes cannot be listed")
     except BackendError:  # it has just exited, or the engine's host has no `ps`
         return [" ".join(container.config.command), " ".join(container.config.cmd)]
-    return [row[-1] for row in table["Processes"] or ()]
+    return [without_emulator(row[-1]) for row in table["Processes"] or ()]
 
 
 def guess_store(container: ContainerDetails, lines: Sequence[str] = ()) -> KnownStore | None:

@@ -119,7 +119,7 @@ class CallerTryout:
         """Among the requests of a busy service, nobody can tell those of a GET."""
         health = ContainerHealth(self._services)
         if health.has_command(name):
-            yield "", partial(health.failure_of, name)
+            yield "", partial(health.describe_failure, name)
         for port in () if is_busy else self._neighbours.ports_of(name):
             for path in PATHS if self._neighbours.speaks_http(name, port) else ():
                 yield f"{port}{path}", partial(why_get_fails, self._services, name, port, path)

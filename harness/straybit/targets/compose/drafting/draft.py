@@ -225,8 +225,10 @@ class SuiteDraft:
             last = list(outages.values())[-1]
             last.update(workload=templates.MIXED_WORKLOAD, more=f"    {self._promises(cluster)}\n")
         if outages and self._has_transactions(cluster):
-            # If the kill is its only outage, the mixed workload is left to the storm.
             first = next(iter(outages.values()))
+            # A trial has only one of these workloads, and a single server has no storm.
+            if is_alone and "workload" in first:
+                outages[templates.OVERWRITE_TEST] = dict(first)
             first.update(workload=templates.TRANSACTIONS, more=templates.ISOLATION)
         for template, values in outages.items():
             self._add(template, cluster, node=node, **{"workload": "", "more": "", **values})

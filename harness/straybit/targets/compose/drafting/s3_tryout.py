@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.chaos.workload.s3_clients import CHECKSUMS
@@ -92,7 +93,10 @@ def try_keys(
         except TargetError:
             continue
         problems = await_no_problems(
-            lambda: endpoints.probe([service]), LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S
+            lambda: sentences(endpoints.probe([service])),
+            LIVE,
+            START_TIMEOUT_S,
+            every_s=RETRY_INTERVAL_S,
         )
         return TriedEndpoint(blank, problems[0]) if problems else TriedEndpoint(settings)
     return TriedEndpoint(blank, "straybit found no keys in a container's environment")

@@ -31,6 +31,13 @@ def test_a_killed_node_comes_back{suffix}(cluster):
         {wait}
     trial.expect_recovered()
 {more}"""
+OVERWRITE_TEST = """
+def test_a_kill_undoes_no_overwrite_or_delete{suffix}(cluster):
+    node = {node}
+    with cluster.trial({fault}{workload}) as trial:
+        {wait}
+    trial.expect_recovered()
+{more}"""
 ROLL_TEST = """
 def test_a_rolling_restart_loses_nothing{suffix}(cluster):
     with cluster.trial(RollingRestart({nodes})) as trial:  # image="NAME" makes it an upgrade
@@ -152,6 +159,7 @@ ORDER = (
     MD5_TEST,
     CRC_TEST,
     KILL_TEST,
+    OVERWRITE_TEST,
     FAILOVER_TEST,
     ROLL_TEST,
     POWER_TEST,

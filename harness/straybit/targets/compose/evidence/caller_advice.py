@@ -12,7 +12,7 @@ from straybit.chaos.history.records import TrialHistory
 def explain_caller(history: TrialHistory, caller: str) -> Iterator[str]:
     """Yield the lines that take the place of the store's usual causes."""
     yield f"The store itself had recovered, so the cause is in {caller}."
-    if caller in history.callers:
+    if caller in history.dependents:
         yield (
             "To prevent it: after an error, let it connect again, look for the current leader, "
             "and renew its subscriptions."

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from straybit.backends.containers.containers import service_of
-from straybit.chaos.checkers.callers import find_failed_caller
 from straybit.chaos.checkers.culprits import nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.dependents import find_failed_dependent
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.full_copies import is_left_behind
 from straybit.chaos.checkers.leaders import find_handovers
@@ -55,7 +55,7 @@ def explain_history(
     groups: Mapping[str, Sequence[str]],
 ) -> Iterator[str]:
     """Explain the harm in each known store that has shown some. `processes` are by container."""
-    callers = {risk: find_failed_caller(history, risk) for risk in risks}
+    callers = {risk: find_failed_dependent(history, risk) for risk in risks}
     for caller in dict.fromkeys(filter(None, callers.values())):
         yield from explain_caller(history, caller)
     risks = [risk for risk in risks if not callers[risk]]

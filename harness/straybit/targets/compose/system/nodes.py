@@ -13,7 +13,8 @@ from straybit.target import Answer, State, Step, System
 from straybit.targets.announce import announce
 from straybit.targets.compose.evidence.state_reader import ExpectedLines
 from straybit.targets.compose.system.host import ComposeHost
-from straybit.targets.compose.system.system import ComposeSystem, describe_failure
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit.targets.compose.system.traffic_answers import describe_failure
 
 OWN_PACE_S = 30.0
 """How long a trial waits for a message that the nodes send by themselves."""

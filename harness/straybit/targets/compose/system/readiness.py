@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.signals import is_stopping
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.dead import find_dead
@@ -30,7 +31,7 @@ class Readiness:
         self,
         services: ComposeServices,
         health: ContainerHealth,
-        try_uploads: Callable[[], list[str]],
+        try_uploads: Callable[[], list[Problem]],
     ) -> None:
         self._services = services
         self._health = health
@@ -41,7 +42,7 @@ class Readiness:
 
         def wait(timeout_s: float) -> tuple[str, ...]:
             return await_no_problems(
-                lambda: self._try_uploads() or self._health.failures(),
+                lambda: sentences(self._try_uploads() or self._health.failures()),
                 LIVE,
                 timeout_s,
                 give_up=self._has_dead_node,
@@ -69,8 +70,8 @@ class Readiness:
         def start_and_probe() -> Sequence[str]:
             if absent := self._health.absent():
                 self._services.revive()
-                return absent
-            return self._health.failures() or self._try_uploads() or self._try_reads()
+                return sentences(absent)
+            return sentences(self._health.failures() or self._try_uploads()) or self._try_reads()
 
         limit_s = SILENT_WAIT_S if is_stopping() else self._services.start_timeout_s
         timeout_s = min(within_s, limit_s)

@@ -10,6 +10,7 @@ from collections.abc import Collection
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import LateHarmError
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
@@ -56,7 +57,7 @@ class ReplacementCheck:
 
     def _find_problems(self, workloads: WorkloadSet | None) -> list[str]:
         health = self._system.health
-        problems = health.absent() or health.failures()
+        problems = list(sentences(health.absent() or health.failures()))
         checkers = SpotChecker.among(workloads or ())
         return problems or [line for checker in checkers for line in checker.find_new_harm()]
 

@@ -30,6 +30,7 @@ from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.flips import toxic_of
+from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
@@ -51,6 +52,11 @@ from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.readiness import Readiness
+from straybit.targets.compose.system.traffic_answers import (
+    describe_failure,
+    find_failures,
+    has_failed,
+)
 from straybit.targets.compose.system.unnamed_checks import suggest_checks
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
@@ -165,7 +171,7 @@ class ComposeSystem(InstrumentedSystem):
         self.backend.recognise()
         self.backend.callers.learn()
 
-    def try_uploads(self) -> list[str]:
+    def try_uploads(self) -> list[Problem]:
         """Probe the known servers behind each S3 endpoint, and return the failures."""
         endpoints = self.backend.s3_endpoints
         return endpoints.probe_every_server(endpoints.automatic)
@@ -335,7 +341,7 @@ class ComposeSystem(InstrumentedSystem):
         doubts = list(self.steady())
         if self._is_damaged():
             doubts.append("`reset` does not remove earlier damage")
-        doubts += self._evidence()
+        doubts += sentences(self._evidence())
         if not (doubts or self.backend.away()):
             self.backend.callers.prepare()
         self._events = []
@@ -348,9 +354,9 @@ class ComposeSystem(InstrumentedSystem):
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        return self.health.absent() or self.health.failures() or self._try_traffic_once()
+        return sentences(self.health.absent() or self.health.failures() or self._try_traffic_once())
 
-    def health_probes(self, *, is_disrupted: bool) -> list[HealthProbe]:
+    def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> list[HealthProbe]:
         """See InstrumentedSystem. After a disruption, one run of the traffic may pass by luck."""
         try_traffic = self._try_traffic if is_disrupted else self._try_traffic_once
         return [
@@ -358,11 +364,8 @@ class ComposeSystem(InstrumentedSystem):
             HealthProbe("healthy", self.health.failures),
             # After a reset and a failed run, there is nothing to lose, and `state` may even fail.
             HealthProbe("traffic", try_traffic, overwrites=self._status.is_complete),
+            *self.backend.callers.probes(since),
         ]
-
-    def caller_probes(self, since: float) -> Sequence[HealthProbe]:
-        """See InstrumentedSystem."""
-        return self.backend.callers.probes(since)
 
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""
@@ -372,10 +375,10 @@ class ComposeSystem(InstrumentedSystem):
         """See InstrumentedSystem."""
         return self.backend.quote_log(node)
 
-    def _try_traffic_once(self) -> Sequence[str]:
+    def _try_traffic_once(self) -> Sequence[Problem]:
         return [] if self._status.has_recovered else self._try_traffic()
 
-    def _try_traffic(self) -> Sequence[str]:
+    def _try_traffic(self) -> Sequence[Problem]:
         """Run the traffic, and return its failure, or the reasons why it must not run."""
         if evidence := self._evidence():
             return evidence
@@ -385,9 +388,9 @@ class ComposeSystem(InstrumentedSystem):
         # After an unfinished run, a wrong answer may be that run's late result.
         if wrong_answers and was_settled:
             self._status.wrong_answers = wrong_answers
-        failure = describe_failure(answers)
-        self._status.has_recovered = not failure
-        return [failure] if failure else []
+        failures = find_failures(answers)[:1]
+        self._status.has_recovered = not failures
+        return failures
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
@@ -470,7 +473,7 @@ class ComposeSystem(InstrumentedSystem):
         answers = list(self._send())
         self._last_run_at = time.monotonic()
         # A wrong answer ends its request. After any other failure, the request may still be open.
-        self._status.is_settled = all(answer.wrong for answer in answers if _has_failed(answer))
+        self._status.is_settled = all(answer.wrong for answer in answers if has_failed(answer))
         self._status.is_complete |= not describe_failure(answers)
         self._state.invalidate()
         return answers
@@ -478,29 +481,16 @@ class ComposeSystem(InstrumentedSystem):
     def _recent_state(self) -> State:
         return self._state.latest if self._state.age_s < RECENT_STATE_S else self.state()
 
-    def _evidence(self) -> Sequence[str]:
-        """Return a line for each difference in the state that the traffic could overwrite.
+    def _evidence(self) -> Sequence[Problem]:
+        """Return each difference in the state that the traffic could overwrite.
 
         A `state` command may fail just because a value is wrong or lost.
         """
         reading = compare_states(self.golden(), self._recent_state())
-        return reading.problems if reading.wrong or self._status.is_complete else ()
+        return reading.failures if reading.wrong or self._status.is_complete else ()
 
     def _lacks_lines(self) -> bool:
         return any(isinstance(facts, Lacking) for facts in self._recent_state().values())
 
     def _is_damaged(self) -> bool:
         return any(self._recent_state().values())
-
-
-def _has_failed(answer: Answer) -> bool:
-    return bool(answer.wrong or answer.noticed_by or answer.lost or answer.hung)
-
-
-def describe_failure(answers: Iterable[Answer]) -> str:
-    """Describe the first failure in a traffic run. Return "" if the run passed."""
-    for answer in answers:
-        if _has_failed(answer):
-            subject = answer.label if answer.error else answer.request
-            return f"{subject} {answer.wrong or 'failed'}".strip()
-    return ""

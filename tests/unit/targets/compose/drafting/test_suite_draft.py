@@ -315,6 +315,15 @@ def test_a_promise_that_may_not_apply_is_only_a_comment(facts):
     assert LINEARIZABLE not in tests
 
 
+@pytest.mark.parametrize(("kind", "program"), [("postgres", "postgres"), ("mysql", "mariadbd")])
+def test_a_single_sql_server_gets_both_overwrites_and_transactions(kind, program):
+    """Its only outage is a kill, and it has no storm."""
+    tests = Drafts({}, programs={"a": program}, stores=[tried(kind, "a")]).tests
+    assert tests.count('Kill(node), workload="mixed"') == 1
+    assert tests.count('Kill(node), workload="transactions"') == 1
+    assert tests.count("expect_isolation") == 1
+
+
 def test_a_single_server_gets_the_mixed_workload_with_a_kill():
     """S3 needs no commands for it."""
     server = {"programs": {"blobs": "minio server"}, "s3_ports": {"blobs": 9000}}

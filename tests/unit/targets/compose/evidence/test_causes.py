@@ -105,7 +105,7 @@ def handovers_in(writers, *, is_sharded=False, only_leaders_write=True):
     layout = StoreLayout(writers=tuple("abc"), holders={"a": ("a", "b"), "c": ("c",)})
     nodes = {"a": NodeSurvey(is_sharded=is_sharded)}
     survey = StoreSurvey(name="", nodes=nodes, only_leaders_write=only_leaders_write)
-    return find_handovers(TrialHistory(budgets={}, stores=[layout], log=log), survey)
+    return find_handovers(TrialHistory(budgets={}, workloads=[layout], log=log), survey)
 
 
 def test_two_leaders_must_write_to_one_shard_at_once():

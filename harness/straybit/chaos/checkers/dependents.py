@@ -1,4 +1,8 @@
-"""Tell the failure of a proxy or an application from that of the store behind it."""
+"""Tell the failure of a *dependent* from that of the stores behind it.
+
+A dependent is a service that can only work while the stores do, such as a proxy or an application.
+Its probe says so, and these rules then apply to it, whatever that probe asks.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +18,12 @@ def stores_work_since(history: TrialHistory) -> float:
     An earlier success proves nothing: a leader that returns may take writes until it is deposed.
     """
     results = (result for probes in history.probes for result in probes.results)
-    failures = (result.ended for result in results if result.problems and not result.caller)
+    failures = (result.ended for result in results if result.failures and not result.dependent)
     ends = (period.ended for period in history.periods if period.ended is not None)
     return max([history.start, *failures, *ends])
 
 
-def find_failed_caller(history: TrialHistory, risk: Risk) -> str:
+def find_failed_dependent(history: TrialHistory, risk: Risk) -> str:
     """Return the service that alone is to blame for a risk, or an empty string."""
     if risk is Risk.NO_FAILOVER and (until := history.reverted) is not None:
         stores = find_unavailable(history)
@@ -36,4 +40,20 @@ def find_failed_caller(history: TrialHistory, risk: Risk) -> str:
     ):
         return ""
     failures = [result for probes in rounds for result in probes.results if result.problems]
-    return failures[-1].caller if failures else ""
+    return failures[-1].dependent if failures else ""
+
+
+def excused_exits(history: TrialHistory) -> set[str]:
+    """Return the services that may exit while their store is away, if their policy starts them."""
+    was_away = bool(history.rot) or any(period.is_outage for period in history.periods)
+    return set(history.dependents) if was_away else set()
+
+
+def blameless(history: TrialHistory) -> set[str]:
+    """Return the services that need not work yet, because a store or another service does not."""
+    return set(history.dependents) - {find_failed_dependent(history, Risk.NO_RECOVERY)}
+
+
+def own_budget_since(history: TrialHistory) -> float | None:
+    """Return when the stores recovered, if only a dependent still fails. It gets a whole budget."""
+    return stores_work_since(history) if find_failed_dependent(history, Risk.NO_RECOVERY) else None

@@ -1,0 +1,81 @@
+"""What a probe has found wrong. Checkers read the fields; the sentence is only for people."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import StrEnum
+
+import msgspec
+
+
+class ProblemKind(StrEnum):
+    """The way in which something does not work."""
+
+    DOWN = "down"
+    """A node is not running, or does not listen."""
+    UNHEALTHY = "unhealthy"
+    """A node fails its check of health."""
+    FAILED_REQUEST = "failed request"
+    UNREADABLE = "unreadable"
+    """Some data or state could not be read."""
+    BEHIND = "behind"
+    """Data is missing that may still arrive."""
+    WRONG_STATE = "wrong state"
+    REPORTED = "reported"
+    """A user's function has returned this line, and nothing else is known."""
+    UNRECORDED = "unrecorded"
+    """It comes from a history of version 0.9 or earlier, which had no kinds."""
+
+
+class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One thing that was wrong. Rewording the `sentence` changes no verdict."""
+
+    kind: ProblemKind
+    sentence: str
+    node: str = ""
+    """Where it has shown; empty if that is not known."""
+    store: str = ""
+    """The store of a workload that it is about."""
+    peers: tuple[str, ...] = ()
+    """Other nodes that it is about, such as one that `node` has marked as failed."""
+    output: str = ""
+    """The part that a user's command or function has printed. Only this is searched for names."""
+
+    def __str__(self) -> str:
+        return self.sentence
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """All nodes that it is known to be about."""
+        return (self.node, *self.peers) if self.node else self.peers
+
+    @classmethod
+    def down(cls, node: str, status: str) -> Problem:
+        """Return the problem of a node with a status such as `is paused`."""
+        return cls(ProblemKind.DOWN, f"{node} {status}", node)
+
+    @classmethod
+    def behind(cls, node: str, *peers: str) -> Problem:
+        """Return the problem of nodes that lack some data."""
+        sentence = f"{', '.join([node, *peers])} had not caught up"
+        return cls(ProblemKind.BEHIND, sentence, node, peers=peers)
+
+    @classmethod
+    def unreadable(cls, node: str, error: str) -> Problem:
+        """Return the problem of a node whose data could not be read."""
+        return cls(ProblemKind.UNREADABLE, f"{node} cannot be read: {error}", node)
+
+
+def reported(lines: Iterable[object]) -> list[Problem]:
+    """Return the lines that a user's function has returned."""
+    return [Problem(ProblemKind.REPORTED, line, output=line) for line in map(str, lines)]
+
+
+def sentences(problems: Iterable[Problem]) -> tuple[str, ...]:
+    """Return the problems as they are shown to people."""
+    return tuple(problem.sentence for problem in problems)
+
+
+def short_name(node: str) -> str:
+    """Return `web` for its first replica, `web#1`, which has both names."""
+    return node.removesuffix("#1")

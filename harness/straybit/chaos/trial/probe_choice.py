@@ -1,0 +1,74 @@
+"""Which probes a round has, and in what order.
+
+Probes come from the system, the faults and the workloads. Each says what it is good for,
+in the fields of its `HealthProbe`, and the choice depends on nothing else.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from straybit.chaos.checkers.dependents import stores_work_since
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
+from straybit.chaos.trial import workload_probes
+from straybit.chaos.trial.observer import Observer
+
+
+class ProbeChoice:
+    """The probes for each part of one trial."""
+
+    def __init__(self, observer: Observer) -> None:
+        self._observer = observer
+        self._history = observer.history
+        self._system = observer.subject.system
+        self.state = HealthProbe("state", lambda: observer.read_state().failures)
+
+    def for_symptoms(self) -> list[HealthProbe]:
+        """Return those that can notice a fault."""
+        probes = _independent(self._system.health_probes(is_disrupted=True))
+        symptoms = [probe for probe in probes if probe.is_symptom]
+        if not self._system.has_tests_own_probe:  # that one alone says what is broken
+            of_workloads = workload_probes.symptom_probes(self._observer)
+            symptoms = [*self._with_state(symptoms), *of_workloads]
+        return [*symptoms, *self._observer.probes_of_faults()]
+
+    def for_interlude(self) -> list[HealthProbe]:
+        """Return those that show a node's return between two faults."""
+        return self._with_state(_independent(self._all()))
+
+    def for_recovery(self, extra: Sequence[HealthProbe]) -> list[HealthProbe]:
+        """Return all. Those of dependents come last, so that their failure clears the stores."""
+        probes = self._all()
+        dependents = [probe for probe in probes if probe.dependent]
+        if dependents and (self._system.has_tests_own_probe or not self._observer.is_whole()):
+            dependents = []
+        return [*self._with_state([*_independent(probes), *extra]), *dependents]
+
+    def _all(self) -> list[HealthProbe]:
+        history, observer = self._history, self._observer
+        was_disrupted = any(period.is_disruptive for period in history.periods)
+        # A trial does not wait for the return of a service that its test has left down.
+        is_disrupted = history.is_repair or (was_disrupted and not observer.cut_off())
+        of_system = self._system.health_probes(
+            is_disrupted=is_disrupted, since=stores_work_since(history)
+        )
+        has_own = self._system.has_tests_own_probe
+        of_workloads = [] if has_own else workload_probes.recovery_probes(observer)
+        # An application may reach its store through a proxy, so the system's dependents are last.
+        dependents = [probe for probe in of_system if probe.dependent]
+        return [*observer.probes_of_faults(), *_independent(of_system), *of_workloads, *dependents]
+
+    def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
+        """Add the state just before the probes that could repair it."""
+        readers = [probe for probe in probes if not probe.overwrites]
+        writers = [probe for probe in probes if probe.overwrites]
+        return [*readers, self.state, *writers]
+
+
+def basic_probes(system: InstrumentedSystem) -> list[HealthProbe]:
+    """Return the system's own probes of its nodes, for a time without a disruption."""
+    return _independent(system.health_probes(is_disrupted=False))
+
+
+def _independent(probes: Iterable[HealthProbe]) -> list[HealthProbe]:
+    return [probe for probe in probes if not probe.dependent]
