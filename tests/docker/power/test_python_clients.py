@@ -22,11 +22,11 @@ class FileClient:
         self.cluster = cluster
 
     def write(self, key, value):
-        self.cluster.exec("a", f"echo {key} {value.decode()} >>/data/ids && sync /data/ids /data")
+        self.cluster.exec("a", f"cd /data && echo {value.decode()} >{key} && sync {key} .")
 
     def read(self, keys):
-        lines = self.cluster.exec("a", "touch /data/ids; cat /data/ids").splitlines()
-        return {key: value.encode() for key, value in map(str.split, lines)}
+        lines = self.cluster.exec("a", "cd /data; grep -r sbdata || true").splitlines()
+        return {key: value.encode() for key, value in (one.split(":") for one in lines)}
 
 @pytest.fixture
 def straybit_clients():
