@@ -165,6 +165,9 @@ def find_outage_tests(store: KnownStore, kinds: Iterable[Kind]) -> Iterator[Draf
         cut += ", which must be linearizable"
 
     yield DraftedTest(templates.KILL_TEST, kill)
+    if Kind.TRANSACTION in kinds:
+        fault = "`Kill`, during overwrites and deletes"
+        yield DraftedTest(templates.OVERWRITE_TEST, fault, "a single server")
     yield DraftedTest(templates.ROLL_TEST, "`RollingRestart`")
     yield DraftedTest(templates.STORM_TEST, "`Storm`", "several nodes")
     if store.failovers:

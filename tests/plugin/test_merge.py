@@ -264,7 +264,7 @@ def test_two_projects_with_the_same_names_are_told_apart(warm_pytest, tmp_path):
         folder = write_project(tmp_path / name, "def test_a(kill): kill()")
         (folder / "straybit.yaml").write_text(name)
         warm_pytest.run(folder, SIM, "--straybit-target=straybit.yaml")
-    assert "two files named straybit.yaml" in report(tmp_path, "redis", "etcd").stderr
+    assert "two versions of straybit.yaml" in report(tmp_path, "redis", "etcd").stderr
 
 
 @pytest.mark.parametrize(

@@ -458,7 +458,7 @@ def test_a_cluster_that_does_not_start_shows_its_last_output(run):
         from straybit.backends import BackendError
 
         class Broken:
-            def cluster(self, _):
+            def get(self, *_):
                 raise BackendError("gossip-1 ended with status 1\\n  out of memory")
 
         @pytest.fixture(scope="session")

@@ -19,6 +19,7 @@ NAMES = {
     "straybit.campaign.record": "NeverCameError",
     "straybit.campaign.store": "StoreError",
     "straybit.chaos.workload.object_client": "require_success",
+    "straybit.chaos.workload.stores.store": "Store",
     "straybit.clients": "MODES PARSE Mode Reply S3 S3Like",
     "straybit.cluster": "Cluster Spec",
     "straybit.control": "Control ControlError ExchangeResult Frame Frames Health Mended "
@@ -58,6 +59,10 @@ NAMES = {
     "straybit.trial.checkers.findings": "TrialFindings",
     "straybit.trial.errors": "InvalidTrial TrialFailed",
     "straybit.trial.fault": "Fault",
+    "straybit.engine.state.stores.postgres": "PostgresReader",
+    "straybit.search.protection.model": "ProtectionMap",
+    "straybit.targets.compose.description.hints": "Hints",
+    "straybit.targets.compose.scaffold.draft": "SuiteDraft",
     "straybit.trial.history": "TrialHistory",
     "straybit.trial.history_file": "read_histories",
     "straybit.trial.record": "judge_history",

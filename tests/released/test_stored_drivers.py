@@ -17,15 +17,15 @@ import json
 import lzma
 import shutil
 
-import msgspec
 import pytest
 from msgspec.structs import replace
 from programs import STORED
 from shapes import lacking
+from stored_histories import dropped_from
 from straybit.trial import history_file, record
 
 from straybit.chaos.checkers.record import judge_history
-from straybit.chaos.history.file import append_histories, read_as_stored, read_histories
+from straybit.chaos.history.file import append_histories, read_histories
 
 THEN = STORED / "0.8"
 RUNS = ["pytest-driver", "pytest-roll", "pytest-storm", "pytest-lost", "pytest-nats"]
@@ -75,9 +75,7 @@ def test_each_history_is_judged_as_before(folder, unpack):
 def test_no_part_of_a_history_is_dropped(folder, unpack):
     """The reader ignores unknown keys, so a key that is renamed needs a conversion."""
     path = unpack(folder)
-    stored = [json.loads(line) for line in path.read_text().splitlines()]
-    opened = json.loads(msgspec.json.encode(list(read_as_stored(path))))
-    assert lacking(stored, opened) == []
+    assert dropped_from(path) == []
 
 
 def test_the_functions_of_0_6_find_lost_messages(unpack, tmp_path):

@@ -15,14 +15,14 @@ The files are in `stored/0.7/`.
 import json
 import shutil
 
-import msgspec
 import pytest
 from programs import STORED
 from shapes import lacking
+from stored_histories import dropped_from
 from straybit.trial import history_file, record
 
 from straybit.chaos.checkers.record import judge_history
-from straybit.chaos.history.file import read_as_stored, read_histories
+from straybit.chaos.history.file import read_histories
 
 THEN = STORED / "0.7"
 PRINTED_TEST = (THEN / "printed-test.txt").read_text()
@@ -65,9 +65,7 @@ def test_each_history_is_judged_as_before(folder):
 def test_no_part_of_a_history_is_dropped(folder):
     """The reader ignores unknown keys, so a key that is renamed needs a conversion."""
     path = THEN / folder / "histories.ndjson"
-    stored = [json.loads(line) for line in path.read_text().splitlines()]
-    opened = json.loads(msgspec.json.encode(list(read_as_stored(path))))
-    assert lacking(stored, opened) == []
+    assert dropped_from(path) == []
 
 
 def test_two_stored_runs_are_compared_as_before(straybit):

@@ -21,14 +21,14 @@ import json
 import lzma
 import shutil
 
-import msgspec
 import pytest
 from programs import STORED
 from shapes import describe_json, lacking
+from stored_histories import dropped_from
 from straybit.trial import history_file, record
 
 from straybit.chaos.checkers.record import judge_history
-from straybit.chaos.history.file import read_as_stored, read_histories
+from straybit.chaos.history.file import read_histories
 
 THEN = STORED / "0.9"
 EXIT_CODES = {
@@ -95,9 +95,7 @@ def test_each_history_is_judged_as_before(folder, unpack):
 def test_no_part_of_a_history_is_dropped(folder, unpack):
     """The reader ignores unknown keys, so a key that is renamed needs a conversion."""
     path = unpack(folder) / "histories.ndjson"
-    stored = [json.loads(line) for line in path.read_text().splitlines()]
-    opened = json.loads(msgspec.json.encode(list(read_as_stored(path))))
-    assert lacking(stored, opened) == []
+    assert dropped_from(path) == []
 
 
 @pytest.mark.parametrize(

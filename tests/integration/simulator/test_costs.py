@@ -8,7 +8,7 @@ import pytest
 from straybit import BitFlip, Toxic, TrialFailed
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.history.operations import Origin, Put
-from straybit.targets.reference.system import ClusterSystem
+from straybit.chaos.history.problems import reported
 from straybit_nodes.gossip.core import Core
 from straybit_nodes.topology import Topology
 
@@ -43,15 +43,18 @@ def test_a_refused_flip_still_gets_time_to_spread(cluster, monkeypatch):
     assert trial.record.outcome == "NOTICED"
 
 
+PROBE = "straybit.targets.reference.system.find_problems"
+
+
 def count_late_writes(model, monkeypatch, *, probe_s, problems=()):
     """Return how often the workload writes through one balancer after a flip is removed."""
     results = iter(problems)
 
-    def probe(_):
+    def probe(*_, **__):
         model.clock.pause(probe_s)
-        return next(results, ())
+        return reported(next(results, ()))
 
-    monkeypatch.setattr(ClusterSystem, "steady", probe)
+    monkeypatch.setattr(PROBE, probe)
     with with_workload(model), model.trial(FLIP) as trial:
         pass
     late = [one for one in trial.history.log if one.began >= trial.history.reverted]
@@ -62,7 +65,7 @@ def count_late_writes(model, monkeypatch, *, probe_s, problems=()):
 def test_a_store_that_only_the_workload_probes_gets_no_rest(cluster, monkeypatch):
     """Each round waits for new writes through a test's own clients."""
     model = cluster(Topology.gossip_only(3), defences=["gossip-crc"])
-    monkeypatch.setattr(ClusterSystem, "steady", lambda _: model.clock.pause(0.4) or ())
+    monkeypatch.setattr(PROBE, lambda *_, **__: model.clock.pause(0.4) or ())
     data = {}
     client = SimpleNamespace(write=data.__setitem__, read=lambda _: dict(data))
     with with_workload(model, {"gossip-1": client}), model.trial(FLIP) as trial:

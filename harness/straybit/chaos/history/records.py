@@ -125,6 +125,8 @@ class ProbeResult(msgspec.Struct, frozen=True):
         """A line for each failure."""
         return sentences(self.failures)
 
+    caller = property(lambda self: self.dependent)  # its name in version 0.9
+
 
 class ProbeRound(msgspec.Struct, frozen=True):
     """One attempt to show that the system works. It has at least one result."""

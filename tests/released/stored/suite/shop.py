@@ -15,6 +15,7 @@ class Server(http.server.BaseHTTPRequestHandler):
     """Answers `GET /NAME` with a price and its CRC."""
 
     protocol_version = "HTTP/1.1"
+    wbufsize = -1  # a reply in one piece, or the receipt of its flip has no `crc`
 
     def do_GET(self):
         """Send the price, or 404."""
