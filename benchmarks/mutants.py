@@ -79,7 +79,7 @@ STRAYBIT = Project(
         ),
         *(
             f"tests/integration/simulator/test_{name}.py"
-            for name in ("june", "july", "bad_links", "chaos", "stepped")
+            for name in ("june", "july", "bad_links", "chaos", "stepped", "workload", "mixed_s3")
         ),
         *(
             "tests/integration/cli/test_campaigns.py",

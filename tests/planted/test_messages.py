@@ -4,7 +4,9 @@ import msgspec
 import pytest
 
 from straybit import BitRot, InvalidTrial, Kill, Step, Storm, TrialFailed
-from straybit.chaos.checkers.data.catalog import describe_data, record_data
+from straybit.chaos.checkers.data.catalog import describe_data, record_data, require_promise
+from straybit.chaos.checkers.data.messages import MessageFindings
+from straybit.chaos.checkers.data.protocol import Promise
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.checkers.risks import find_risks
@@ -460,10 +462,21 @@ def test_a_pass_needs_messages_from_during_or_after_the_fault(broker):
         for one in log
     ]
 
-    record = judge_history(msgspec.structs.replace(history, log=log))
+    history = msgspec.structs.replace(history, log=log)
+    record = judge_history(history)
 
     assert record.outcome == "INVALID"
     assert "acknowledged no message during or after the fault" in record.why
+    with pytest.raises(InvalidTrial, match="no message was acknowledged during or after"):
+        require_promise(Promise.IN_ORDER, history)
+
+
+def test_a_node_whose_copy_was_not_read_is_a_gap(broker):
+    """A complete run has none."""
+    history = run(broker, Log).history
+    assert MessageFindings(history).find_gaps() == {}
+    history.workloads[0].left_down = ("gossip-1",)
+    assert MessageFindings(history).find_gaps() == {"reads through gossip-1": "it was left down"}
 
 
 # -- what is said and stored -----------------------------------------------------------------------

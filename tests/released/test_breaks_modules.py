@@ -60,7 +60,7 @@ NAMES = {
     "straybit.trial.errors": "InvalidTrial TrialFailed",
     "straybit.trial.fault": "Fault",
     "straybit.engine.state.stores.postgres": "PostgresReader",
-    "straybit.search.protection.model": "ProtectionMap",
+    "straybit.search.protection.model": "Shot",
     "straybit.targets.compose.description.hints": "Hints",
     "straybit.targets.compose.scaffold.draft": "SuiteDraft",
     "straybit.trial.history": "TrialHistory",

@@ -5,6 +5,7 @@ import itertools
 import msgspec
 import pytest
 
+from straybit.chaos.checkers.data.once import WriteOnceFindings
 from straybit.chaos.checkers.data.restore import RestoreFindings
 from straybit.chaos.checkers.ledger import check_ledger, store_logs
 from straybit.chaos.errors import InvalidTrial, TrialFailed
@@ -148,3 +149,20 @@ def test_a_doubt_names_the_interruption():
     """The script has probably hidden a failure, but it may also save only the user's tables."""
     history = history_of([], own_data=(OWN_DATA,), own_losses=0, interruption="its disk was full")
     assert "reported a success, although its disk was full" in RestoreFindings(history).doubt
+
+
+def test_a_restore_says_what_it_has_lost_and_what_it_has_not_shown():
+    """Without one write that is back, nothing shows the moment of the backup."""
+    partial = RestoreFindings(history_of(range(4)))
+    assert partial.describe() == ([], ["the restore lost the last 5 s of writes"])
+    assert partial.find_gaps() == {}
+    only_own_data = RestoreFindings(history_of([], own_data=(OWN_DATA,)))
+    assert list(only_own_data.find_gaps()) == [
+        "that the backup is of one moment, and the time it loses"
+    ]
+
+
+def test_writes_that_ended_early_are_a_gap():
+    """No other gap is claimed."""
+    history = history_of(range(10), layout={"why_stopped": "db was full"})
+    assert WriteOnceFindings(history).find_gaps() == {"further writes": "db was full"}
