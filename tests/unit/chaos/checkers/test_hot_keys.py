@@ -47,28 +47,23 @@ def history_of(steps, *others, readers=("a",), **layout):
 
 
 @pytest.mark.parametrize(
-    ("late_write", "results", "is_harm"),
-    [
-        (put("v2", **UNANSWERED), ["v1", "v2", "v1"], True),
-        (put("v2", **UNANSWERED), ["v1", "v1", "v2"], False),
-        (put("v2", **UNANSWERED), [None, "v2", None], True),
-    ],
+    ("results", "is_harm"),
+    [(["v1", "v2", "v1"], True), (["v1", "v1", "v2"], False), (["v2", "v1", "v2", "v2"], True)],
 )
-def test_a_value_that_goes_and_comes_again_is_harm(late_write, results, is_harm):
+def test_a_value_that_goes_and_comes_again_is_harm(results, is_harm):
     """A write that timed out may take effect at any time, but only once."""
-    first = {"request": Delete("k")} if None in results else put("v1")
-    harm = HotKeyFindings(history_of([first, late_write, *audit(*results)])).harm
+    harm = HotKeyFindings(history_of([put("v1"), put("v2", **UNANSWERED), *audit(*results)])).harm
     assert ["never settled" in line for line in harm] == [True] * is_harm
 
 
-def test_a_delete_that_timed_out_may_remove_a_key_again():
-    """So absent, present and absent again is no flicker."""
-    writes = [
-        {"request": Delete("k")},
-        put("v2", **UNANSWERED),
-        {"request": Delete("k"), **UNANSWERED},
-    ]
-    assert HotKeyFindings(history_of([*writes, *audit(None, "v2", None)])).harm == []
+@pytest.mark.parametrize(
+    ("results", "is_harm"), [([None, "v2", None], False), ([None, "v2", None, "v2"], True)]
+)
+def test_a_delete_that_timed_out_may_remove_a_key_again(results, is_harm):
+    """It does not explain that the value returns."""
+    delete = {"request": Delete("k")}
+    writes = [delete, put("v2", **UNANSWERED), delete | UNANSWERED]
+    assert bool(HotKeyFindings(history_of([*writes, *audit(*results)])).harm) == is_harm
 
 
 def test_what_the_audit_has_not_checked_is_named():
