@@ -51,7 +51,7 @@ mutants: $(VENV)/.dev ## plant MUTANTS small defects in the code that decides ve
 	$(BIN)/python benchmarks/mutants.py --seed $(SEED) --count $(MUTANTS)
 
 mutants-sample: $(VENV)/.dev ## plant twelve defects in modules whose tests take seconds
-	$(BIN)/python benchmarks/mutants.py --seed $(SEED) --count 12 --at-most 1 --only '(outcome|stats|result|judge).py' $(JUDGES)
+	$(BIN)/python benchmarks/mutants.py --seed $(SEED) --count 12 --at-most 1 --only '(outcome|stats|result|_2008/judge).py' $(JUDGES)
 
 controls: $(VENV)/.dev ## run 10,000 simulated and 500 real trials that change nothing while nodes fail, and check that there is no alarm
 	STRAYBIT_SIMULATED_TRIALS=10000 STRAYBIT_TRIALS=500 $(BIN)/pytest --timeout 7200 -m 'not docker' tests/cluster/test_controls.py $(PYTEST_ARGS)
