@@ -56,7 +56,7 @@ def test_a_restart_policy_gets_its_time(project):
 
     assert "two crashed" in output
     assert "nothing restarts it" not in output
-    assert not any(result["problems"] for result in history["probes"][-1]["results"])
+    assert not any(result["failures"] for result in history["probes"][-1]["results"])
 
 
 def test_a_broken_cluster_of_straybit_is_created_again(project):
