@@ -28,16 +28,21 @@ async def main():
 asyncio.run(main())
 """
 COUNTER = """
-import time, redis, redis.backoff, redis.retry
-sentinels = redis.Sentinel([(f"sentinel-{n}", 26379) for n in (1, 2, 3)], socket_timeout=1)
-retry = redis.retry.Retry(redis.backoff.ConstantBackoff(1), retries=-1)
-client = sentinels.master_for("shop", retry=retry)
-while True:
-    try:
-        print(time.time(), client.incr("visits"), flush=True)
-    except redis.RedisError as error:
-        print(time.time(), error, flush=True)
-    time.sleep(0.5)
+import asyncio, time, redis.asyncio, redis.asyncio.retry, redis.backoff
+
+async def main():
+    nodes = [(f"sentinel-{n}", 26379) for n in (1, 2, 3)]
+    retry = redis.asyncio.retry.Retry(redis.backoff.ConstantBackoff(1), retries=-1)
+    client = redis.asyncio.Sentinel(nodes, socket_timeout=1).master_for("shop", retry=retry)
+    while True:
+        try:
+            print(time.time(), await client.incr("visits"), flush=True)
+            await client.blpop("jobs", timeout=0.5)  # only a request in flight has the bug
+        except redis.RedisError as error:
+            print(time.time(), error, flush=True)
+            await asyncio.sleep(0.5)
+
+asyncio.run(main())
 """
 
 
@@ -60,12 +65,10 @@ def test_aio_pika_forgets_a_consumer(project):
 
 
 def test_redis_py_retries_the_dead_primary(project):
-    """https://github.com/redis/redis-py/issues/3874. The draft misses it.
-
-    The old primary returns before the callers are checked, and its READONLY ends the retries.
-    """
+    """https://github.com/redis/redis-py/issues/3874. Only the old primary's return would cure it."""
     shop = application(COUNTER, image=image_with("redis==7.1.0"))
     suite = Suite(project, "sentinel", adding(shop=shop))
     project.edit("wait_for_replicas: 0", "wait_for_replicas: 1")  # a kill may lose a write
-    assert "requests: {redis: [write]}" in project.description.read_text()
-    suite.expect({KILL: "passed"})
+    assert "requests: {redis: [" in project.description.read_text()
+    output = suite.expect({KILL: "failed"}, "--straybit-budgets=recovered=30s")
+    assert "another node took over, but shop did not follow in time" in output

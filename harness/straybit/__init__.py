@@ -10,6 +10,7 @@ from straybit.exports import MODULE_OF
 if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
     from straybit.chaos.errors import CommandError, InvalidTrial, TrialFailed
+    from straybit.chaos.faults.application import Reboot, Update
     from straybit.chaos.faults.disaster import Disaster
     from straybit.chaos.faults.down_and_up import DownAndUp
     from straybit.chaos.faults.empty_disk import EmptyDisk
@@ -71,6 +72,7 @@ __all__ = [
     "Pause",
     "PowerLoss",
     "Provoke",
+    "Reboot",
     "RefusedError",
     "Restart",
     "Retire",
@@ -84,6 +86,7 @@ __all__ = [
     "Toxic",
     "Trial",
     "TrialFailed",
+    "Update",
     "WrongClock",
     "scenario",
     "stepped",

@@ -11,6 +11,8 @@ MODULE_OF = {
     "CommandError": "straybit.chaos.errors",
     "Disaster": "straybit.chaos.faults.disaster",
     "DownAndUp": "straybit.chaos.faults.down_and_up",
+    "Reboot": "straybit.chaos.faults.application",
+    "Update": "straybit.chaos.faults.application",
     "EmptyDisk": "straybit.chaos.faults.empty_disk",
     "FaultyBalancer": "straybit.chaos.faults.faulty_balancer",
     "Flip": "straybit_faults.flip",

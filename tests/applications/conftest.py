@@ -2,4 +2,4 @@
 
 import os
 
-collect_ignore = [] if "STRAYBIT_APPLICATIONS" in os.environ else ["test_applications.py"]
+collect_ignore_glob = [] if "STRAYBIT_APPLICATIONS" in os.environ else ["test_*.py"]

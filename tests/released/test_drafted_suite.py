@@ -132,7 +132,8 @@ def test_a_description_with_a_broker_is_read(description):
 def test_a_description_with_a_caller_is_read(description):
     """It keeps its requests and its page."""
     caller = description.callers["web"]
-    assert (caller.requests, caller.target) == ({"db": ("read",)}, (8000, "/health"))
+    assert caller.requests == {"db": ("read",)}
+    assert [(page.port, page.path) for page in caller.pages] == [(8000, "/health")]
     assert description.stores["db"].check_own_data
 
 

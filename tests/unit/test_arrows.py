@@ -230,6 +230,8 @@ COMPOSE_STACK = (
     ("disks",),
     ("store_drivers",),
     ("evidence", "callers"),
+    ("own_data",),
+    ("writes",),
     ("system",),
     ("copying",),
     ("launch",),

@@ -10,6 +10,8 @@ from pathlib import PurePosixPath
 MAX_FILE_BYTES = 256 * 1024
 """A larger file has no traces. The `nodes.conf` of a thousand Redis nodes is smaller."""
 
+PROCESS_FILE_ENDINGS = ("pid", "pidfile", "lock")
+
 HEADER_BYTES = 4
 _JVM_COUNTERS = bytes.fromhex("cafec0c0")
 """The magic number of HotSpot's PerfData, in /tmp/hsperfdata_USER."""
@@ -20,7 +22,7 @@ _PROCESS_ID = re.compile(rb"\s*[1-9]\d{0,6}\s*(?:\n|$)")
 
 def may_have_traces(path: str, size: int) -> bool:
     """Return whether a file is worth reading for the other functions."""
-    return size <= MAX_FILE_BYTES and (_is_named_for_process(path) or path.endswith(".conf"))
+    return size <= MAX_FILE_BYTES and (is_named_for_process(path) or path.endswith(".conf"))
 
 
 def is_process_memory(header: bytes) -> bool:
@@ -31,13 +33,14 @@ def is_process_memory(header: bytes) -> bool:
     return header.startswith(_JVM_COUNTERS)
 
 
-def _is_named_for_process(path: str) -> bool:
-    return PurePosixPath(path).name.lower().endswith(("pid", "pidfile", "lock"))
+def is_named_for_process(path: str) -> bool:
+    """Return whether a file has the usual name of one that marks a running process."""
+    return PurePosixPath(path).name.lower().endswith(PROCESS_FILE_ENDINGS)
 
 
 def is_pid_file(path: str, content: bytes) -> bool:
     """Return whether a file looks as if it named a running process. Only a start can prove it."""
-    return _is_named_for_process(path) and bool(_PROCESS_ID.match(content))
+    return is_named_for_process(path) and bool(_PROCESS_ID.match(content))
 
 
 def is_address_file(path: str, content: bytes, subnets: Iterable[str]) -> bool:

@@ -1,13 +1,15 @@
-"""The program of a gate or a relay. It answers requests until its input ends."""
+"""The program of a gate, a relay or a placeholder. It answers requests until its input ends."""
 
 from __future__ import annotations
 
 import socket
 import socketserver
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -22,6 +24,11 @@ MAX_LOOKUPS = 1000
 KNOCK_TIMEOUT_S = 0.5
 CONNECT_TIMEOUT_S = 10.0
 CHUNK_BYTES = 256 * 1024
+LOOPBACK = "127.0.0.1"
+
+
+class _TcpServer(socketserver.ThreadingTCPServer):
+    request_queue_size = socket.SOMAXCONN
 
 
 class GateAgent:
@@ -29,6 +36,7 @@ class GateAgent:
 
     def __init__(self) -> None:
         self._lookups: set[protocol.Lookup] = set()
+        self._called_at: dict[str, float] = {}
 
     def perform(self, request: protocol.GateRequest) -> object:
         """Return the result of a request. Raises DiskError and OSError."""
@@ -40,10 +48,23 @@ class GateAgent:
             case protocol.Knock(address, ports):
                 return any(_is_open(address, port) for port in ports)
             case protocol.Relay(host, ports):
-                pass_on = partial(_pass_on, _resolve(host))
+                address = _resolve(host)
                 for port in ports:
-                    _serve(socketserver.ThreadingTCPServer, port, pass_on)
+                    _serve(_TcpServer, port, partial(_pass_on, address, port))
+            case protocol.Forward(port, service, service_port):
+                _serve(_TcpServer, port, partial(_pass_on, service, service_port), host=LOOPBACK)
+            case protocol.StoreFile(path, content):
+                _store(Path(protocol.HOME, path), content)
+            case protocol.NoteCallers(ports):
+                for port in ports:
+                    _serve(_TcpServer, port, self._note_caller)
+            case protocol.ListCallers(within_s):
+                since = time.monotonic() - within_s
+                return sorted(name for name, at in self._called_at.copy().items() if at > since)
         return None
+
+    def _note_caller(self, _: socket.socket, client: tuple[str, int], __: object) -> None:
+        self._called_at[_container_at(client[0])] = time.monotonic()
 
     def _deny(
         self, request: tuple[bytes, socket.socket], client: tuple[str, int], _: object
@@ -61,10 +82,18 @@ def _serve(
     kind: type[socketserver.ThreadingTCPServer | socketserver.ThreadingUDPServer],
     port: int,
     handle: Callable[..., Any],
+    *,
+    host: str = "",
 ) -> None:
-    server = kind(("", port), handle)
+    server = kind((host, port), handle)
     server.daemon_threads = True
     threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def _store(file: Path, content: bytes) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_bytes(content)
+    file.chmod(0o755)
 
 
 def _container_at(address: str) -> str:
@@ -89,8 +118,7 @@ def _resolve(host: str) -> str:
         raise DiskError(f"its address cannot be found ({error.strerror})") from None
 
 
-def _pass_on(address: str, client: socket.socket, *_: object) -> None:
-    port = client.getsockname()[1]
+def _pass_on(address: str, port: int, client: socket.socket, *_: object) -> None:
     with suppress(OSError), socket.create_connection((address, port), CONNECT_TIMEOUT_S) as host:
         host.settimeout(None)
         replies = threading.Thread(target=_copy, args=(host, client), daemon=True)

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
+HOME = "/tmp"
+"""The folder in which the visitor's commands run."""
+
 
 class Lookup(msgspec.Struct, frozen=True, order=True):
     """A name that a container has asked for, and that no container of the copy has."""
@@ -38,4 +41,33 @@ class Relay(_Request, frozen=True):
     ports: tuple[int, ...]
 
 
-GateRequest = ServeNames | ListLookups | Knock | Relay
+class Forward(_Request, frozen=True):
+    """Pass all connections to a port of the loopback on to a service, wherever that is by then."""
+
+    port: int
+    service: str
+    service_port: int
+
+
+class StoreFile(_Request, frozen=True):
+    """Write an executable file. Its `path` is relative to `HOME`."""
+
+    path: str
+    content: bytes
+
+
+class NoteCallers(_Request, frozen=True):
+    """From now on, close each connection to these TCP ports, and remember its caller."""
+
+    ports: tuple[int, ...]
+
+
+class ListCallers(_Request, frozen=True):
+    """Return the names of the containers that have called lately."""
+
+    within_s: float
+
+
+GateRequest = (
+    ServeNames | ListLookups | Knock | Relay | Forward | StoreFile | NoteCallers | ListCallers
+)

@@ -8,6 +8,8 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
+import msgspec
+
 from straybit.target import Exit
 
 ENGINE = "docker"
@@ -155,6 +157,14 @@ class ExitTracker:
             state.exit_expected = True
             state.paused = False
             return was_paused
+
+    def expect_no_exit(self, name: str) -> None:
+        """Undo `expect_exit`. A service that has exited is no longer down on purpose."""
+        with self._mutex:
+            state = self._states[name]
+            state.exit_expected = False
+            if state.exit is not None:
+                state.exit = msgspec.structs.replace(state.exit, host="", was_signalled=False)
 
     def set_paused(self, name: str, paused: bool) -> None:
         """Record that a service was paused or resumed."""

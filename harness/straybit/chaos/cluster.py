@@ -336,6 +336,14 @@ class Cluster:
             return ""
         return self._site.disks.missing_permission(self._site.single_nodes(names))
 
+    def missing_writes(self, service: str) -> str:
+        """Return why no write through the application would meet a full disk of a service; or "".
+
+        Pass this to `pytest.skip`. Raises FlipIdError if there is no such service.
+        """
+        self._site.members(service)
+        return self._site.disks.why_unwritten(service)
+
     def leader(self, store: str | None = None) -> str:
         """Return the node that leads, as its driver or the command `leader` of x-straybit says.
 
@@ -472,6 +480,11 @@ def restore_volumes(cluster: Cluster) -> None:
         cluster._site.retire_topics()
     with waiting_for("the volumes to be restored"):
         disks.restore()
+
+
+def writes_through_application(cluster: Cluster) -> bool:
+    """Return whether some store of the current test stands for a whole application."""
+    return any(store.backlog is not None for store in cluster._workloads.stores_in_use)
 
 
 @contextmanager

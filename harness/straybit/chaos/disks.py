@@ -106,6 +106,10 @@ class NodeDisks(ABC):
     def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
         """Lose what the halted nodes have not synced, and return the result for each."""
 
+    def keeps_writes(self, node: str, path: str) -> bool:
+        """Return whether a file is known to keep the writes through an application."""
+        return False
+
     @abstractmethod
     def erase(self) -> None:
         """Remove all files of the halted nodes."""
@@ -159,6 +163,10 @@ class Disks:
     def missing_permission(self, nodes: Sequence[str]) -> str:
         """Return what the user has to allow before any damage, or an empty string."""
         return ""
+
+    def why_unwritten(self, service: str) -> str:
+        """Return a line unless the writes through an application change a service's volume."""
+        return "only a compose file has an application"
 
     @property
     def needs_restore(self) -> bool:

@@ -10,6 +10,7 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.history.problems import Problem, reported
 from straybit.chaos.history.records import STEADY_PROBE, SentOn, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit.chaos.workload.traffic import GeneratedTraffic
@@ -118,12 +119,20 @@ class InstrumentedSystem(System):
         """
         return [HealthProbe.of_user(STEADY_PROBE, self.steady)]
 
+    def watch_own_data(self) -> Sequence[DataWatch]:
+        """Read what the user has outside the stores, before a trial."""
+        return ()
+
     def find_dead(self, since: float) -> Sequence[str]:
         """Return the nodes that have exited by themselves since then, and that nothing restarts."""
         return ()
 
     def quote_log(self, node: str) -> str:
         """Return the end of a node's log under a heading, or an empty string."""
+        return ""
+
+    def quote_logs_since(self, dependent: str, since: float) -> str:
+        """Return what a dependent has logged since a time, under a heading, or an empty string."""
         return ""
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:

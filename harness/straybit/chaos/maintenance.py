@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from typing import Protocol
 
+from straybit.chaos.disks import NodeDisks
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.records import Diagnosis
 
@@ -39,6 +41,54 @@ class ImageChange(NewContainers, Protocol):
 
     def start(self, node: str) -> None:
         """Start a node that has stopped, on that image."""
+
+
+class ApplicationChange(ABC):
+    """Something that stops `nodes` of a copy, after which the engine or compose starts them.
+
+    Methods raise InvalidTrial.
+    """
+
+    nodes: tuple[str, ...]
+
+    @abstractmethod
+    def prepare(self) -> None:
+        """Get ready, before the workload."""
+
+    @abstractmethod
+    def stop(self) -> None:
+        """Stop the nodes."""
+
+    @abstractmethod
+    def start(self) -> str:
+        """Start them again. Return how compose has failed, if it has."""
+
+    def describe_effect(self) -> str:
+        """See Fault."""
+        return ""
+
+    def explain_doubt(self) -> str:
+        """See Fault."""
+        return ""
+
+    def diagnose(self) -> Diagnosis | None:
+        """See Fault."""
+        return None
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """See Fault."""
+        return None
+
+    def quote_log(self) -> str:
+        """See Fault."""
+        return ""
+
+
+class Machine(ApplicationChange):
+    """The machine of all nodes. `holders` are those on its `disks` that get the workload's data."""
+
+    disks: NodeDisks
+    holders: Sequence[str]
 
 
 class MemberChange(Protocol):
@@ -82,6 +132,10 @@ class Maintenance:
         """Return a line if a node that was just stopped had to be killed."""
         return ""
 
+    def diagnose_stop(self, node: str) -> Diagnosis | None:
+        """Return why the server of a node that was just stopped has not got the signal."""
+        return None
+
     def quote_log(self, node: str) -> str:
         """Return the end of a node's log under a heading, or an empty string."""
         return ""
@@ -92,6 +146,18 @@ class Maintenance:
 
     def recreation(self, nodes: Sequence[str], fault: str) -> Recreation:
         """Return what `docker compose down` and `up` do to these nodes."""
+        raise _needs_containers(fault)
+
+    def down_and_up(self, fault: str) -> ApplicationChange:
+        """Return these two commands, on the whole application."""
+        raise _needs_containers(fault)
+
+    def update(self, service: str, fault: str) -> ApplicationChange:
+        """Return a new container for one service, at another address."""
+        raise _needs_containers(fault)
+
+    def reboot(self, fault: str, *, stores_late_s: float) -> Machine:
+        """Return a reboot of the whole application."""
         raise _needs_containers(fault)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> Arrival:

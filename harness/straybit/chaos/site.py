@@ -81,6 +81,8 @@ class Site:
     """Returns the stores of the target."""
     admit: Callable[[Store], None] = lambda _: None
     """Raises TargetError if the workload cannot use a store of the user's."""
+    learn_application: Callable[[Store], None] | None = None
+    """Tries a store of the user's that stands for a whole application. Raises TargetError."""
     retire_topics: Callable[[], None] = lambda: None
     """Lets the next test have new topics in all brokers."""
     keep_data: Callable[[], None] = lambda: None

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.visitor import VISITOR, name_store, names_visitor
 from straybit.chaos.site import Site
 from straybit.chaos.workload.catalog import rehearsal_for
 from straybit.chaos.workload.connections.broker_client import UsersBroker, handles_messages
@@ -43,6 +44,10 @@ class UsersStores:
                 replacement = self._replacements[store] = self._with_clients(store, nodes)
                 Survey(replacement, replacement.path, site.clock).conclude()
                 unused = {node: client for node, client in unused.items() if node not in nodes}
+        if site.learn_application and VISITOR not in site.nodes():
+            for node in list(filter(names_visitor, unused)):
+                self._add_application(node, site.learn_application)
+                del unused[node]
         if unused:
             kinds = {node: kinds_of(client) for node, client in unused.items()}
             together = Store(
@@ -52,11 +57,18 @@ class UsersStores:
                 doubtful_kinds=(Kind.PUT,),
                 load=load_of(unused.values()),
             )
-            self._added = find_stores(together, site.groups, site.clock, rename=_name_of_part)
+            self._added += find_stores(together, site.groups, site.clock, rename=_name_of_part)
         if self._of_brokers:
             self._add_broker()
         for store in self._own():
             site.admit(store)
+
+    def _add_application(self, node: str, learn: Callable[[Store], None]) -> None:
+        if any(node in store.nodes for store in self._site.stores()):
+            raise TargetError(f"{FIXTURE} and `write` both have {node}; rename one of them")
+        store = Store(name_store(node), {node: {Kind.ADD, Kind.GET_MANY}}, self._connect)
+        self._added.append(store)
+        learn(store)
 
     def _add_broker(self) -> None:
         clock = self._site.clock

@@ -20,9 +20,11 @@ from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.description.description import FOR_KEY, KEY, Description
 from straybit.targets.compose.description.own_file import split_files
 from straybit.targets.compose.description.unusable import why_empty, why_unreadable
+from straybit.targets.compose.drafting.data_places import as_json, describe_places
 from straybit.targets.compose.drafting.description import DescriptionDraft
 from straybit.targets.compose.drafting.draft import SuiteDraft
 from straybit.targets.compose.drafting.risks import list_risks
+from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.drafting.watch import watch_application
 from straybit_faults.client import ProxyError
 
@@ -73,7 +75,19 @@ def test_a_storm_does_no_harm(cluster):
     is_flag=True,
     help="With --file: if your containers never rest, pause them for the last pass of the copy.",
 )
-def command(folder: Path, file: Path | None, *, in_place: bool, may_pause: bool) -> None:
+@click.option(
+    "--data-json",
+    type=click.Path(path_type=Path, dir_okay=False, writable=True),
+    help="With --file: also write to FILE where the application keeps its data. It replaces FILE.",
+)
+def command(
+    folder: Path,
+    file: Path | None,
+    *,
+    in_place: bool,
+    may_pause: bool,
+    data_json: Path | None = None,
+) -> None:
     """Write the chaos suite to FOLDER (default: chaos-tests).
 
     The suite has tests of MD5, CRC and recovery budgets, and a short storm.
@@ -83,8 +97,13 @@ def command(folder: Path, file: Path | None, *, in_place: bool, may_pause: bool)
     If FOLDER has that description and no tests, it only drafts the tests.
     If another of the suite's files exists already, nothing is written, and the exit code is 2.
     """
+    if data_json and (in_place or file is None):
+        mistake = "works only without --in-place" if in_place else "needs --file"
+        raise click.UsageError(f"--data-json {mistake}.")
+    if data_json and not (data_json.parent.is_dir() or data_json.parent == folder):
+        raise click.UsageError(f"--data-json: there is no folder {data_json.parent}.")
     if file is not None:
-        _draft_suite(folder, file, in_place=in_place, may_pause=may_pause)
+        _draft_suite(folder, file, in_place=in_place, may_pause=may_pause, data_json=data_json)
     elif in_place or may_pause:
         raise click.UsageError("--in-place and --may-pause need --file.")
     else:
@@ -102,7 +121,9 @@ def _copy_suite(folder: Path) -> None:
     click.echo(f"  {pytest} --straybit-backend=docker")
 
 
-def _draft_suite(folder: Path, file: Path, *, in_place: bool, may_pause: bool) -> None:
+def _draft_suite(
+    folder: Path, file: Path, *, in_place: bool, may_pause: bool, data_json: Path | None
+) -> None:
     description_file = folder / DESCRIPTION
     is_described = os.path.lexists(description_file)
     _refuse_existing(folder, [TESTS] if is_described else [SETTINGS, TESTS])  # before attaching
@@ -119,9 +140,9 @@ def _draft_suite(folder: Path, file: Path, *, in_place: bool, may_pause: bool) -
             say(sentence)
         if not draft.source():
             raise ValueError(
-                "Nothing was written, because no test fits. If the services talk to each other, "
-                "try again while the application is in use. For a single server that straybit "
-                "does not know, add `write` and `read` to x-straybit."
+                "Nothing was written, because no test fits: no service listens on a port, uses a "
+                "store or has a `healthcheck`. If the services talk to each other, try again "
+                "while the application is in use."
             )
 
     texts = {
@@ -131,17 +152,34 @@ def _draft_suite(folder: Path, file: Path, *, in_place: bool, may_pause: bool) -
     }
     kept = [name for name in (SETTINGS, DESCRIPTION) if os.path.lexists(folder / name)]
     _write_files(folder, {name: text.encode() for name, text in texts.items() if name not in kept})
+    if data_json and not seen.description.copy:
+        say(f"{data_json} was not written, because straybit lists the data only in a copy.")
+    elif data_json:
+        replace_files(data_json.parent, {data_json.name: as_json(seen.data_places)})
+        click.echo(f"Wrote {data_json}")
+    _summarize(folder, seen, description)
+
+
+def _summarize(folder: Path, seen: SeenApplication, description: DescriptionDraft) -> None:
     if blanks := list(description.blanks()):
-        click.echo(f"Replace these words in {description_file}:")
+        click.echo(f"Replace these words in {folder / DESCRIPTION}:")
         for blank in blanks:
             click.echo(f"  {gate.quote(blank)}")
         click.echo("Until then, the tests of these services cannot run.")
         click.echo(f"More tests may fit after that. To get them, delete {TESTS}, and repeat init.")
-    for line in description.untested_callers():
+    for line in (*description.callers.describe_checks(), *description.callers.describe_unchecked()):
         click.echo(line)
     for line in seen.gaps:
         if line not in seen.risks:
             click.echo(gate.quote(line))
+    if seen.data_places:
+        click.echo("Where the application keeps its data:")
+        for line in describe_places(seen.data_places):
+            click.echo(f"  {gate.quote(line)}")
+    if seen.data_places:
+        click.echo(
+            "  Only what is there now can be tested. If that lacks uploads or rows, add some."
+        )
     if risks := list_risks(seen):
         click.echo("These risks show without any test, worst first:")
         for risk in risks:

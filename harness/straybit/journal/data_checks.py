@@ -184,6 +184,8 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `was_outage` means that every write during the faults has failed.
     `own_data` says where the data that straybit has not written was not checked.
     `own_amounts` says how much of it was, by store, and `own_doubts` what that left open.
+    `own_intact` counts the files and the rows of SQLite that were compared.
+    `has_no_data` means that the whole application had nothing of its own to lose.
     `promises` are those about messages.
     `harmed_stores` are those with lost or wrong data, if there were several stores.
     `lost_s` is how many seconds of writes the restore of a backup has lost.
@@ -202,6 +204,8 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     harmed_stores: tuple[str, ...] = ()
     lost_s: float | None = None
     isolation: tuple[IsolationCheck, ...] = ()
+    own_intact: int = 0
+    has_no_data: bool = False
 
     @property
     def was_read(self) -> bool:

@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 import pytest
 
 from straybit.apps.scan.pytest.options import report_folder
-from straybit.chaos.checkers.data.catalog import check_workloads, record_data
+from straybit.chaos.checkers.data.catalog import check_data, record_data
 from straybit.chaos.cluster import Cluster, faults_of
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.trials import Trials
@@ -51,7 +51,7 @@ def watch_test(item: pytest.Item, test: ClusterTest, cluster: Cluster) -> Iterat
     yield test.storm_recorder
     trials = test.storm_recorder.other_trials()
     spans = list_spans(trials, test.storm_recorder.other_faults(faults_of(cluster)))
-    has_workload = any(map(check_workloads, trials.histories))
+    has_workload = any(map(check_data, trials.histories))
     needs_lines = test.has_failed and not trials.storms  # rounds have their own
     if not (spans or needs_lines or has_workload):
         return
@@ -59,9 +59,7 @@ def watch_test(item: pytest.Item, test: ClusterTest, cluster: Cluster) -> Iterat
     lines = choose_lines(logs.read(), spans, involved=services_in(trials.made), limit=limit)
     test.spans, test.log = shift_to_zero(spans, lines, default=began)
     zero = min((span.at_s for span in spans), default=began)
-    histories = [
-        history for history in trials.histories if history.ended or check_workloads(history)
-    ]
+    histories = [history for history in trials.histories if history.ended or check_data(history)]
     test.data = tuple(
         record_data(history, zero=zero, counted=counted, outcome=_outcome_of(history, trials))
         for history in histories

@@ -19,7 +19,14 @@ from weakref import WeakKeyDictionary
 import pytest
 
 from straybit.backends import BackendError
-from straybit.chaos.cluster import Clients, Cluster, keep_data, restore_volumes, with_workload
+from straybit.chaos.cluster import (
+    Clients,
+    Cluster,
+    keep_data,
+    restore_volumes,
+    with_workload,
+    writes_through_application,
+)
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError
 from straybit.chaos.faults.disaster import Disaster
 from straybit.chaos.trial.late_harm import LateHarmWatch
@@ -31,6 +38,7 @@ from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import attempts_of
 from straybit.pytest_plugin.fault_names import uses_fault
 from straybit.pytest_plugin.reports import ClusterTest
+from straybit.pytest_plugin.with_writes import MARKER
 from straybit.target import Backend, System, Target
 from straybit.targets.announce import announce
 from straybit.targets.pool import Pool
@@ -218,6 +226,12 @@ def workload(cluster: Cluster, clients: Clients | None, max_writes: int) -> Iter
         except TargetError as error:
             raise pytest.fail.Exception(str(error), pytrace=False) from None
         yield
+
+
+def skip_without_writes(item: pytest.Item, cluster: Cluster) -> None:
+    """Skip a test that has the marker, if its commands or clients only reach a store."""
+    if item.get_closest_marker(MARKER) and not writes_through_application(cluster):
+        pytest.skip("no write goes through the application; give the visitor `write` and `read`")
 
 
 @contextmanager

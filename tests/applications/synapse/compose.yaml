@@ -14,7 +14,11 @@ services:
     healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/8008"], interval: 2s, retries: 120}
   setup:
     image: postgres:16-alpine
-    command: createdb --host db --username postgres --template template0 --encoding UTF8 --locale C synapse
+    environment: {PGHOST: db, PGUSER: postgres}
+    command:
+      - sh
+      - -c
+      - psql synapse -c '' || createdb --template template0 --encoding UTF8 --locale C synapse
     depends_on: {db: {condition: service_healthy}}
   db:
     image: postgres:16-alpine

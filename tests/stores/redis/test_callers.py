@@ -36,19 +36,19 @@ WORKER = "import redis; redis.Redis('db').blpop('jobs')"
 
 
 def test_an_application_must_find_the_new_primary(project):
-    """Its reads still work on the old one."""
+    """It must do so while the old one is dead. After that, its reads would still work there."""
     suite = Suite(project, "sentinel", adding(shop=application(COUNTER)))
     assert "requests: {redis: [read, write]}" in project.description.read_text()
     project.edit("wait_for_replicas: 0", "wait_for_replicas: 1")  # a kill may lose a write
     output = suite.expect({KILL: "failed"}, "--straybit-budgets=recovered=30s")
-    assert "the store had recovered, but shop did not work again" in output
-    assert "redis-1 answers it with the error READONLY" in output
+    assert "another node took over, but shop did not follow in time" in output
+    assert "Since the fault, shop has logged:" in output
 
     suite.change(("redis.Redis('redis-1',", "sentinels.master_for('shop',"))
     suite.expect({KILL: "passed"})
 
 
-def test_only_checks_that_read_are_drafted(project):
+def test_in_place_only_checks_that_read_are_drafted(project):
     """A worker may exit if its policy starts it again. Each report names what is not tested."""
     needs = {"depends_on": ["db"]}
     shallow = {"test": "true", "interval": "1s"}
@@ -65,12 +65,13 @@ def test_only_checks_that_read_are_drafted(project):
     )
     project.run("docker compose up --wait")
 
-    assert "counter is not tested: a GET of 8000/ may have changed data" in project.init(
+    assert "counter is not tested with db: a GET of 8000/ may have changed data" in project.init(
         in_place=True
     )
     assert YAML(typ="safe").load(project.description)["x-straybit"]["callers"] == {
-        "viewer": {"requests": {"db": ["read"]}, "get": "8000/"},
-        "checked": {"requests": {"db": ["any"]}},
+        "viewer": {"requests": {"db": ["read"]}, "get": "8000/", "ports": [8000]},
+        "counter": {"ports": [8000]},
+        "checked": {},
         "worker": {"requests": {"db": ["subscribe"]}},
     }
 
@@ -81,5 +82,5 @@ def test_only_checks_that_read_are_drafted(project):
     ]
     for text in (output, *reports):
         gaps = text.partition("Not tested")[2]
-        assert gaps.count("counter: nothing shows whether") == 1
+        assert gaps.count("counter with db: nothing shows") == 1
         assert "No test of a partition for db" in gaps

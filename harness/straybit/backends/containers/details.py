@@ -68,6 +68,11 @@ class RestartPolicy(_Record, frozen=True):
 
     name: str = ""
 
+    @property
+    def is_set(self) -> bool:
+        """Whether there is any. Each also starts a container after a power failure."""
+        return self.name not in ("", "no")
+
 
 class LogConfig(_Record, frozen=True):
     """A logging driver and its options."""
@@ -234,12 +239,18 @@ class ContainerDetails(_Container, frozen=True):
     state: ContainerState = ContainerState()
     restart_count: int = 0
     """How often its restart policy has started it again."""
+    created: str = ""
     config: Config = field(default_factory=Config)
 
     @property
     def name(self) -> str:
         """Its name, without the leading slash."""
         return self.listed_name.lstrip("/")
+
+    @property
+    def created_unix(self) -> float:
+        """When the engine has created it."""
+        return datetime.fromisoformat(self.created).timestamp()
 
 
 # Unlike `msgspec.convert`, these are safe to use from several threads the first time.

@@ -17,6 +17,7 @@ from straybit.chaos.checkers.stores import service_of_node
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.visitor import names_visitor
 
 T = TypeVar("T", Operation, Reading)
 
@@ -46,6 +47,9 @@ def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
     outages = [period for period in history.periods if period.is_outage]
     hit = {service for period in outages for service in period.services}
     layout = store.layout
+    if layout.is_application and all(map(names_visitor, layout.writers)):
+        # `expect_available` asks that only with `callers`
+        return []
     spared = [node for node in layout.writers if node not in hit]
     if not layout.replicates_one_log:
         return spared

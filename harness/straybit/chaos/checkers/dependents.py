@@ -8,8 +8,13 @@ from __future__ import annotations
 
 from straybit.chaos.checkers.availability import check_availability, find_unavailable
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.history.operations import TrialStage
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.problems import ProblemKind, short_name
+from straybit.chaos.history.records import ProbeResult, TrialHistory
+
+TELLING_EXITS = 2
+"""The first may still belong to a start from before the stores worked."""
 
 
 def stores_work_since(history: TrialHistory) -> float:
@@ -28,8 +33,11 @@ def find_failed_dependent(history: TrialHistory, risk: Risk) -> str:
     if risk is Risk.NO_FAILOVER and (until := history.reverted) is not None:
         stores = find_unavailable(history)
         proxies = [check_availability(history, store, until=until).proxy for store in stores]
-        return min(proxies, default="")
+        stranded = find_stranded(history)
+        return min(proxies, default=stranded.dependent if stranded else "")
     if risk not in (Risk.NO_RECOVERY, Risk.LATE_RECOVERY) or history.recovery is None:
+        return ""
+    if risk is Risk.LATE_RECOVERY and any(layout.late for layout in history.workloads):
         return ""
     rounds = history.rounds(TrialStage.RECOVERY)
     if risk is Risk.NO_RECOVERY:
@@ -43,10 +51,42 @@ def find_failed_dependent(history: TrialHistory, risk: Risk) -> str:
     return failures[-1].dependent if failures else ""
 
 
+def find_any_failed_dependent(history: TrialHistory) -> str:
+    """Return a dependent that has not worked in time, whatever the risk; or an empty string."""
+    risks = [Risk.NO_RECOVERY, Risk.NO_FAILOVER]
+    start = history.recovery
+    if start is not None and check_recovery(history).is_late(history.budgets[start.budget]):
+        risks.append(Risk.LATE_RECOVERY)
+    return next(filter(None, (find_failed_dependent(history, risk) for risk in risks)), "")
+
+
+def find_stranded(history: TrialHistory) -> ProbeResult | None:
+    """Return the last failure of a dependent that had to work during the fault, and never did."""
+    if history.dependents_within_s is None:
+        return None
+    rounds = (one for one in history.rounds(TrialStage.FAULT) if one.results[0].dependent)
+    last = [probes.results[-1] for probes in rounds][-1:]
+    return next((result for result in last if result.failures), None)
+
+
+def has_hit_store(history: TrialHistory) -> bool:
+    """Return False if the faults have only hit dependents."""
+    hit = {short_name(name) for period in history.periods for name in period.services}
+    return not (hit and hit.issubset(history.dependents))
+
+
 def excused_exits(history: TrialHistory) -> set[str]:
-    """Return the services that may exit while their store is away, if their policy starts them."""
+    """Return the services that may exit while another one is away, if their policy starts them."""
     was_away = bool(history.rot) or any(period.is_outage for period in history.periods)
-    return set(history.dependents) if was_away else set()
+    racing = {name for period in history.periods if period.is_race for name in period.services}
+    return racing.union(map(short_name, racing), history.dependents) if was_away else set()
+
+
+def keeps_exiting(history: TrialHistory) -> bool:
+    """Return whether a failed dependent exits after each start, although its stores work."""
+    name, since = find_failed_dependent(history, Risk.NO_RECOVERY), stores_work_since(history)
+    exits = [one for one in history.exits if one.service == name and one.t > since and not one.host]
+    return len(exits) >= TELLING_EXITS and history.probes[-1].failures[0].kind is ProblemKind.DOWN
 
 
 def blameless(history: TrialHistory) -> set[str]:

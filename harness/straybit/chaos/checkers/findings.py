@@ -8,7 +8,7 @@ import msgspec
 
 from straybit.chaos.checkers.clients import ClientFindings, check_clients
 from straybit.chaos.checkers.damage import check_damage, receivers_of
-from straybit.chaos.checkers.data.catalog import check_workloads
+from straybit.chaos.checkers.data.catalog import check_data
 from straybit.chaos.checkers.data.protocol import DataFindings
 from straybit.chaos.checkers.delivery import Delivery, check_delivery
 from straybit.chaos.checkers.dependents import excused_exits
@@ -53,7 +53,7 @@ class TrialFindings:
     @cached_property
     def data(self) -> list[DataFindings]:
         """What became of the data of each workload."""
-        return check_workloads(self.history)
+        return check_data(self.history)
 
     @property
     def ledgers(self) -> list[LedgerFindings]:

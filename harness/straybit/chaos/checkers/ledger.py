@@ -38,6 +38,8 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     lost: tuple[Operation, ...] = ()
     changed: tuple[Operation, ...] = ()
     """This includes failed writes, which may be missing, but must not have another value."""
+    late: tuple[Operation, ...] = ()
+    """Those that an application has yet to finish."""
     lost_on: tuple[str, ...] = ()
     """The replicas that lack a write."""
     changed_on: tuple[str, ...] = ()
@@ -147,6 +149,10 @@ def _compare(store: StoreLog) -> LedgerFindings:
     expired = {key for read in audit for key in read.expired} - lost - changed
     writes = [write for key, write in store.promised.items() if key not in expired]
     doubtful = lost | changed | shown_nowhere
+    late = lost.intersection(store.layout.late)
+    lost -= late
+    if store.layout.why_blind:
+        unverified, lost = unverified | lost, set()
     split = find_split_writes(store)
     return LedgerFindings(
         store=store.layout.name,
@@ -154,7 +160,8 @@ def _compare(store: StoreLog) -> LedgerFindings:
         intact=tuple(write for write in writes if audit and write.key not in doubtful),
         lost=tuple(write for write in writes if write.key in lost),
         changed=tuple(write for write in store.puts.values() if write.key in changed),
-        lost_on=tuple(sorted(owed)),
+        late=tuple(write for write in writes if write.key in late),
+        lost_on=tuple(sorted(owed)) if lost else (),
         changed_on=tuple(sorted(changed_on)),
         split=tuple(store.puts[key] for key in sorted(split)),
         split_on=tuple(sorted(set[str]().union(*split.values()))),
@@ -172,7 +179,7 @@ def _compare(store: StoreLog) -> LedgerFindings:
 def _has_lost_oldest(store: StoreLog, gone: Collection[str]) -> bool:
     """A crash may also lose the oldest writes, but all at once, and all up to the fault."""
     layout = store.layout
-    if len(gone) < MIN_EXPIRED_WRITES or layout.keeps_data_s is not None:
+    if len(gone) < MIN_EXPIRED_WRITES or layout.keeps_data_s is not None or layout.is_application:
         return False
     newest_began = max(store.puts[key].began for key in gone)
     kept = [write for key, write in store.promised.items() if key not in gone]
@@ -254,11 +261,16 @@ def describe_origin(writes: Iterable[Operation], since: float, event: str = "the
     """Say through which nodes some writes went, and when."""
     in_order = sorted(writes, key=lambda write: write.ended)
     nodes = ", ".join(sorted({write.node for write in in_order}))
-    first = _describe_moment(in_order[0].ended - since)
-    last = _describe_moment(in_order[-1].ended - since)
-    when = first if first == last else f"from {first.removesuffix(' after')} to {last}"
+    when = describe_moments(in_order, since)
     example = value_of(in_order[0].key).decode()
     return f"written through {nodes}, {when} {event} began; the first is {example}"
+
+
+def describe_moments(writes: Sequence[Operation], since: float) -> str:
+    """Say when some writes ended, as in `from 2 s before to 1 s after`."""
+    first = _describe_moment(min(write.ended for write in writes) - since)
+    last = _describe_moment(max(write.ended for write in writes) - since)
+    return first if first == last else f"from {first.removesuffix(' after')} to {last}"
 
 
 def _describe_moment(seconds: float) -> str:

@@ -4,16 +4,26 @@ Theory of operation.
 straybit does not see the application's writes, so a difference alone proves nothing.
 Each rule names a difference that no client can have caused. The last rule takes any other one,
 which is harm only if a node has restarted, and nobody else could write.
+Beside an application whose statements are known, it is enough that none of those explains it.
+A file is lost in many harmless ways, so that is harm only with evidence that the file is data.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.messages.wording import count_of
-from straybit.chaos.history.own_data import DatasetChange, OwnDataCheck
+from straybit.chaos.history.own_data import (
+    ApplicationActivity,
+    DatasetChange,
+    FileFate,
+    FolderChange,
+    OwnDataCheck,
+    Place,
+    Wipe,
+)
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import Dataset
 
@@ -34,6 +44,9 @@ class DatasetHarm:
     excuse: str = ""
     may_pass: bool = True
     """Whether a later read may have another result."""
+    wipe: Wipe | None = None
+    place: Place | None = None
+    """Where it was, if that does not survive."""
 
     def __str__(self) -> str:
         return f"your {self.dataset.kind} {self.dataset.name} {self.predicate}"
@@ -45,6 +58,29 @@ def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[Datas
         rules = _Rules(change, check, history).in_order()
         if harms := list(filter(None, (rule() for rule in rules))):
             yield min(harms, key=lambda harm: bool(harm.excuse))
+    for folder in check.files.folders if check.files else ():
+        if folder.evidence:
+            yield _harm_to_files(folder, check, history)
+
+
+def _harm_to_files(change: FolderChange, check: OwnDataCheck, history: TrialHistory) -> DatasetHarm:
+    files = count_of(change.count, "file")
+    risk, event = {
+        FileFate.MISSING: (Risk.LOST_OLD_DATA, f"has lost {files}"),
+        FileFate.EMPTIED: (Risk.LOST_OLD_DATA, f"has lost the content of {files}"),
+        FileFate.CORRUPT: (Risk.WRONG_DATA, f"has other bytes in {files}"),
+    }[change.fate]
+    predicate = f"in {check.store} {event}, such as {change.example}, {change.evidence}"
+    place = None if change.place is Place.MOUNT or risk is Risk.WRONG_DATA else change.place
+    return DatasetHarm(
+        check.store,
+        Dataset("folder", change.folder),
+        risk,
+        f"{predicate}. It is {place}" if place else predicate,
+        excuse="the trial had bit rot" if history.rot and risk is Risk.WRONG_DATA else "",
+        may_pass=False,
+        place=place,
+    )
 
 
 @dataclass(frozen=True)
@@ -56,7 +92,10 @@ class _Rules:
     def in_order(self) -> list[Callable[[], DatasetHarm | None]]:
         return [
             self._unrestored,
+            self._damaged,
+            self._discarded,
             self._emptied,
+            self._wiped,
             self._rewound,
             self._corrupt,
             self._unserved,
@@ -105,6 +144,69 @@ class _Rules:
             risk, predicate = Risk.WRONG_DATA, f"has other values in {self._items(change.changed)}"
         may_pass = bool(change.why_unread)  # a node that works has loaded all that it ever will
         return self._harm(risk, f"{predicate} after the restore", may_pass=may_pass)
+
+    def _damaged(self) -> DatasetHarm | None:
+        if not self.change.damage:
+            return None
+        predicate = f"in {self.check.service} {self.change.damage}"
+        return self._harm(Risk.WRONG_DATA, predicate, may_pass=False)
+
+    def _discarded(self) -> DatasetHarm | None:
+        """A new container may make a database again, but then with the same rows."""
+        place = self.change.discarded_with
+        if place is None or not self._lacks_old_items:
+            return None
+        predicate = f"in {self.check.service} {self._describe_all_lost()}. Its file is {place}"
+        return replace(self._harm(Risk.LOST_OLD_DATA, predicate, may_pass=False), place=place)
+
+    @property
+    def _lacks_old_items(self) -> bool:
+        change = self.change
+        return bool(change.is_gone or change.same_values < change.sampled or change.shrunk_by)
+
+    def _describe_all_lost(self) -> str:
+        """New items may have taken the keys of the old ones."""
+        change = self.change
+        if change.is_gone or change.same_values == change.sampled:
+            return self._describe_loss()
+        if change.size and not change.same_values:
+            return f"has lost the {self._items(change.size)} it had"
+        lost = change.sampled - change.same_values
+        return f"has lost {lost:,} of the {self._items(change.sampled)} compared"
+
+    def _wiped(self) -> DatasetHarm | None:
+        """Only a start counts. What the application does while it runs is its own business."""
+        change, application = self.change, self.check.application
+        if application is None or not application.started or not change.size:
+            return None
+        if not self._lacks_old_items:
+            return None
+        loss = self._describe_all_lost()
+        is_refilled = (change.size_after or 0) >= change.size
+        if is_refilled and (change.same_values or not change.only_grew):
+            is_suspect = (change.wipe or change.was_replaced) and not change.same_values
+            excuse = "a start has wiped it, and it has as many other rows now"
+            return self._harm(Risk.LOST_OLD_DATA, loss, excuse=excuse) if is_suspect else None
+        if change.is_inherited:
+            loss += " in your own application"
+        if wipe := change.wipe:
+            predicate = f"{loss}: at its start, {wipe.service} sends `{wipe.statement}`"
+            return replace(self._harm(Risk.LOST_OLD_DATA, predicate), wipe=wipe)
+
+        if not (sign := self._describe_sign_of_wipe()):
+            return None
+        starters = " or ".join(application.started)
+        return self._harm(Risk.LOST_OLD_DATA, f"{loss} after the start of {starters}{sign}")
+
+    def _describe_sign_of_wipe(self) -> str:
+        """Without one, a table that is empty now may be a queue."""
+        change = self.change
+        if change.is_gone:
+            return "" if change.is_explained else ", which no request explains"
+        if change.was_replaced and not change.same_values:
+            return ", and is no longer the same table"
+        has_lost_rows = change.shrunk_by or not change.same_values
+        return ", although it had only grown" if change.only_grew and has_lost_rows else ""
 
     def _emptied(self) -> DatasetHarm | None:
         """The application may have filled it again, or may yet declare an empty one again."""
@@ -167,9 +269,26 @@ class _Rules:
             risk, predicate = Risk.WRONG_DATA, f"has other values in {self._items(change.changed)}"
         else:
             return None
+        if check.application is not None:
+            return self._unexplained(risk, predicate, check.application)
         writer = check.other_writer or change.other_writer
         if not writer and any(other.was_written for other in check.changes):
             writer = "a client that wrote during the trial"
         if writer:
             return self._harm(risk, predicate, excuse=f"{writer} may have done that")
         return self._harm(risk, predicate, excuse=self._why_no_fault or self._why_incomplete)
+
+    def _unexplained(
+        self, risk: Risk, predicate: str, application: ApplicationActivity
+    ) -> DatasetHarm | None:
+        change, check = self.change, self.check
+        has_only_moved = change.is_sample and change.was_written and not change.shrunk_by
+        if change.is_explained or change.is_inherited or has_only_moved:
+            return None
+        if application.why_unread:
+            is_usual = risk is Risk.WRONG_DATA or not (check.has_restarted or application.started)
+            return None if is_usual else self._harm(risk, predicate, excuse=application.why_unread)
+        if writer := check.other_writer or change.other_writer:
+            return self._harm(risk, predicate, excuse=f"{writer} may have done that")
+        excuse = self._why_no_fault or self._why_incomplete
+        return self._harm(risk, f"{predicate}, which no request explains", excuse=excuse)

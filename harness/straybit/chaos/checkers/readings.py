@@ -84,6 +84,9 @@ class StoreLog:
         excused = {*self.layout.deleted, *self.after_backup}
         if (backup := self.layout.backup) is not None:
             excused.update(backup.forgiven)
+        if until := self.layout.excused_until:
+            steady = (put for put in self.writes if put.stage is not TrialStage.BASELINE)
+            excused.update(put.key for put in steady if put.invoked < until)
         if self.restored == set():  # the backup may rightly have only the user's own data
             excused.update(self.before_restore)
         return {key: put for key, put in self.due.items() if put.is_ok and key not in excused}

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from straybit.chaos.checkers.availability import time_to_available
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.dependents import find_stranded
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_delay
 from straybit.chaos.checkers.recovery import check_recovery
@@ -40,7 +41,7 @@ def _to_service(findings: TrialFindings, limit_s: float) -> Iterator[Risk]:
     history = findings.history
     if findings.crashed:
         yield Risk.CRASH
-    if _was_unavailable(history):
+    if _was_unavailable(history) or find_stranded(history):
         yield Risk.NO_FAILOVER
     # `findings.recovery` also counts lost data as a failure to recover.
     probed = check_recovery(history)

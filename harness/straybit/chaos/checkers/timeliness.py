@@ -6,6 +6,7 @@ from enum import Enum, auto
 
 import msgspec
 
+from straybit.chaos.checkers.dependents import keeps_exiting
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.recovery import RecoveryBounds
@@ -104,7 +105,8 @@ def _missed(failure: str, bounds: RecoveryBounds, *, excuse: str) -> RecoveryVer
 def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
     """Return the load that explains why the system has not recovered yet, or an empty string."""
     bounds = findings.recovery
-    is_proven = findings.is_sticky or findings.crashed or findings.history.dead
+    history = findings.history
+    is_proven = findings.is_sticky or findings.crashed or history.dead or keeps_exiting(history)
     if not findings.stays_broken or not bounds.problems or is_proven:
         return ""
     return excuse_absence(

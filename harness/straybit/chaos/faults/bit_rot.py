@@ -50,7 +50,7 @@ class _Rot(Fault):
         self.damage.prepare()
 
     def aim(self, workloads: WorkloadSet) -> None:
-        self._written = workloads.unique_values()
+        self._written = workloads.stored_values()
 
     def apply(self) -> None:
         self.damage.inflict(self._written)

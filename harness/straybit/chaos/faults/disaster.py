@@ -123,6 +123,9 @@ class _Course:
         if failure:
             raise CommandError("\n".join([failure, *self._describe_circumstances()]))
         self.record.restored_event = next_event()
+        for workload in self.workloads:
+            if workload.layout.is_application:
+                workload.layout.excused_until = self.record.restored_event
         self.workloads.start()
 
     def _describe_circumstances(self) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from straybit.chaos.faults.application import ApplicationOutage
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.host_faults import CleanStop, Restart
 from straybit.chaos.history.records import Diagnosis
@@ -14,18 +15,24 @@ from straybit.chaos.site import Site
 from straybit_faults.flip import FlipIdError
 
 
-class DownAndUp(msgspec.Struct, frozen=True, tag=True):
-    """What `docker compose down` and `up` do to a group or a list of nodes, at the block's end.
+class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
+    """`docker compose down` and `up`, at the end of the trial's block.
 
-    They stop cleanly, and start in new containers, which keep only named volumes and bind mounts.
-    In place, your own containers are only stopped, and run again on their old data after the test.
+    The nodes stop cleanly, and start in new containers, with only named volumes and bind mounts.
+    Without an argument, compose itself does that to the whole of a copy, with its jobs and hooks.
+
+    With a group or a list of nodes, straybit replaces only those, which also works in place.
+    Your own containers are then only stopped, and run again on their old data after the test.
     That needs the same permission as `PowerLoss`.
     """
 
-    host: str | Sequence[str]
+    host: str | Sequence[str] | None = None
 
     def bind(self, site: Site) -> list[Fault]:
         """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        if self.host is None:
+            change = site.maintenance.down_and_up(repr(self))
+            return [ApplicationOutage(self, change, "`down` and `up`", is_race=True)]
         if not self.host:
             raise FlipIdError(f'{self} has an empty argument; write DownAndUp("GROUP")')
         nodes = site.single_nodes(self.host)
@@ -68,4 +75,4 @@ class _Replaced(CleanStop):
         return self._site.maintenance.quote_log(self._node) if is_broken else ""
 
     def diagnose(self) -> Diagnosis | None:
-        return self._recreation.diagnosis
+        return self._recreation.diagnosis or super().diagnose()

@@ -43,6 +43,8 @@ class Fault(ABC):
     """Whether `services` lose their memory without warning, so that the moment matters."""
     is_slow_to_apply = False
     """Whether `services` are down while straybit works on something that would take no time."""
+    is_race = False
+    """Whether `services` start together, so that any may exit until its policy starts it again."""
     only_delays = False
     """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
     is_control = False
@@ -104,6 +106,13 @@ class Fault(ABC):
         That is the proxy's receipt for a message, or a line such as `12 packets were dropped`.
         """
 
+    def begin_revert(self) -> str | None:
+        """Do the part of `revert` that the budget of the recovery does not cover, if there is one.
+
+        If there is, return how the system has made it fail, or an empty string.
+        """
+        return None
+
     @abstractmethod
     def revert(self) -> None:
         """End the fault, without waiting for the system to recover."""
@@ -141,6 +150,10 @@ class Fault(ABC):
 
     def diagnose(self) -> Diagnosis | None:
         """Return what it has shown to be wrong with the set-up, which would explain any harm."""
+        return None
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """Return what would explain a service that does not work again."""
         return None
 
     def explain_miss(self) -> str:
@@ -200,6 +213,16 @@ class FaultLog:
         for fault in filter(self.active.__contains__, faults):
             if self.active[fault].due is None:
                 self.active[fault].due = self._clock.now()
+
+    def begin_reverts(self, faults: Iterable[Fault]) -> str:
+        """Call `begin_revert` of those that are active, and return the first failure, or ""."""
+        failures = []
+        for fault in list(filter(self.active.__contains__, faults)):
+            failure = fault.begin_revert()
+            if failure is not None and not fault.is_slow_to_apply:
+                self.active[fault].due = None  # that time is the system's, and part of the outage
+            failures.append(failure)
+        return next(filter(None, failures), "")
 
     def revert(self, fault: Fault, *, wait: bool = False) -> None:
         """End a fault, unless it has ended. The time that this takes is part of the recovery."""
@@ -285,6 +308,7 @@ def _period_of(fault: Fault, began: float) -> FaultPeriod:
         is_disruptive=fault.is_disruptive,
         is_outage=fault.is_outage,
         is_slow_to_apply=fault.is_slow_to_apply,
+        is_race=fault.is_race,
         only_delays=fault.only_delays,
         is_momentary=fault.comes_last or fault.ends_at_once,
     )

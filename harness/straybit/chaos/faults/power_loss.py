@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import nullcontext
 
 import msgspec
@@ -32,34 +33,46 @@ class PowerLoss(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     def bind(self, site: Site) -> list[Fault]:
         """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
         disks = site.disks.of_nodes(site.members(self.host), repr(self), halts=True)
-        cut = _Cut(self, disks)
-        return [_Powerless(cut, node) for node in disks.nodes]
+        cut = PowerCut(disks, disks.nodes, is_torn=self.torn, is_control=self.control)
+        return [_Powerless(self, cut, node) for node in disks.nodes]
 
 
-class _Cut(DiskEvent):
-    def __init__(self, value: PowerLoss, disks: NodeDisks) -> None:
+class PowerCut(DiskEvent):
+    """It leaves a `doubt` if the `holders` of the workload's data had nothing to lose."""
+
+    def __init__(
+        self,
+        disks: NodeDisks,
+        holders: Collection[str],
+        *,
+        is_torn: bool = False,
+        is_control: bool = False,
+    ) -> None:
         super().__init__(disks)
-        self.value = value
+        self._holders = holders
+        self._is_torn = is_torn
+        self._is_control = is_control
         self.results: dict[str, CutResult] = {}
         self.doubt = ""
 
     def happen(self) -> None:
+        """See DiskEvent."""
         disks = self.disks
         pattern = "|".join(digits_of(unique.run) for unique in self.written)
         with self.workloads.hurrying() if self.workloads else nullcontext():
             disks.halt()
         without_data = [
             node
-            for node in disks.nodes
+            for node in self._holders
             if pattern and not disks.search(node, pattern, only_changed=True)
         ]
-        self.results = disks.cut_power(is_torn=self.value.torn, is_control=self.value.control)
-        for node, result in self.results.items():
-            self.receipts[node] = _describe(node, result, MAX_NAMED_FILES)
+        self.results = disks.cut_power(is_torn=self._is_torn, is_control=self._is_control)
+        for node in self.results:
+            self.receipts[node] = self._describe(node, MAX_NAMED_FILES)
 
         # A group may include nodes that store nothing, such as a coordinator or a dedicated master.
-        idle = [node for node, result in self.results.items() if not result.was_written]
-        if len(idle) < len(self.results):
+        idle = [node for node in self._holders if not self.results[node].was_written]
+        if len(idle) < len(self._holders):
             idle = [node for node in idle if self._is_replica(node)]
         if idle:
             self.doubt = (
@@ -75,6 +88,18 @@ class _Cut(DiskEvent):
                     "or list it in `add_volumes`"
                 )
 
+    def describe(self, node: str) -> str:
+        """Return what a node has lost, in short."""
+        return self._describe(node, MAX_FILES_IN_REASON)
+
+    def _describe(self, node: str, max_files: int) -> str:
+        def rank(loss: FileLoss) -> tuple[bool, int]:
+            return not self.disks.keeps_writes(node, loss.path), -loss.lost_bytes
+
+        result = self.results[node]
+        losses = tuple(sorted(result.losses, key=rank))
+        return _describe(node, msgspec.structs.replace(result, losses=losses), max_files)
+
     def _is_replica(self, node: str) -> bool:
         return any(unique.has_whole_copy(node) for unique in self.written)
 
@@ -82,15 +107,15 @@ class _Cut(DiskEvent):
 class _Powerless(DiskOutage):
     comes_last = True
 
-    def __init__(self, cut: _Cut, node: str) -> None:
+    def __init__(self, value: PowerLoss, cut: PowerCut, node: str) -> None:
         super().__init__(cut, node)
-        self.name = repr(msgspec.structs.replace(cut.value, host=node))
+        self.name = repr(msgspec.structs.replace(value, host=node))
         self.description = f"the power failure of {node}"
-        self.is_control = cut.value.control
+        self.is_control = value.control
         self._cut = cut
 
     def describe_effect(self) -> str:
-        return _describe(self._node, self._cut.results[self._node], MAX_FILES_IN_REASON)
+        return self._cut.describe(self._node)
 
     def explain_doubt(self) -> str:
         return self._cut.doubt
@@ -103,7 +128,7 @@ def _describe(node: str, result: CutResult, max_files: int) -> str:
             if result.was_written
             else f"{node} wrote nothing to its disk"
         )
-    losses = sorted(result.losses, key=lambda loss: -loss.lost_bytes)
+    losses = result.losses
     parts = list(map(_describe_loss, losses[:max_files]))
     if others := losses[max_files:]:
         files = "file" if len(others) == 1 else "files"

@@ -111,7 +111,7 @@ class _Turn(CleanStop):
 
     def diagnose(self) -> Diagnosis | None:
         upgrade = self._roll.upgrade
-        return None if upgrade is None else upgrade.diagnosis
+        return (upgrade.diagnosis if upgrade else None) or super().diagnose()
 
     def explain_doubt(self) -> str:
         roll = self._roll

@@ -298,6 +298,14 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     """Whether its replicas must also agree on the writes that were never acknowledged."""
     backup: BackupRecord | None = None
     """The backup of a `Disaster`, which excuses the writes that came after it."""
+    is_application: bool = False
+    """Whether the writes go through an application, which may use the other stores."""
+    late: dict[str, str] = {}
+    """The keys that its workers have yet to finish, each with a clause on where it waits."""
+    why_blind: str = ""
+    """Why the reads of the audit say nothing about the writes that they did not show."""
+    excused_until: int = 0
+    """The event with which the restore of one of those stores ended."""
 
 
 class TransactionLayout(StoreLayout, kw_only=True, tag="transactions"):

@@ -2,9 +2,20 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
+
 import msgspec
 
 from straybit.chaos.history.survey import Dataset
+
+
+class Place(StrEnum):
+    """Where a file is. Only a `MOUNT` survives `down` and `up`."""
+
+    LAYER = "in no volume"
+    TMPFS = "in a tmpfs, and so in no volume"
+    ANONYMOUS = "in an anonymous volume"
+    MOUNT = "in a volume"
 
 
 class Divergence(msgspec.Struct, frozen=True, kw_only=True):
@@ -15,6 +26,13 @@ class Divergence(msgspec.Struct, frozen=True, kw_only=True):
     is_loss: bool
     """Whether they lack something. Otherwise, they have other values."""
     lasted_s: float
+
+
+class Wipe(msgspec.Struct, frozen=True):
+    """A request to remove all of a dataset. The `statement` has only its verb and its target."""
+
+    service: str
+    statement: str
 
 
 class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -60,14 +78,77 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     why_unread: str = ""
     """Why some copy was not compared. Unlike `errors`, that says nothing about the data."""
 
+    # The others matter only beside an application; see `OwnDataCheck.application`.
+    size_after: int | None = None
+    """How many items it had at the first read after the recovery."""
+    same_values: int = 0
+    """Like `kept`, but also those that were written again."""
+    was_replaced: bool = False
+    """Whether its store says that it is no longer the same, as after DROP or TRUNCATE."""
+    wipe: Wipe | None = None
+    """What a service has sent after its start, and does not send routinely."""
+    is_explained: bool = False
+    """Whether the application has sent any request that may delete or change its items."""
+    only_grew: bool = False
+    """Whether it had been seen to grow without a fault, and never to lose an item."""
+    is_inherited: bool = False
+    """Whether it is compared with the original, since the copy's first start has wiped it."""
+    discarded_with: Place | None = None
+    """Where its file was, if the trial has discarded that place."""
+    damage: str = ""
+    """What a database's own check has found, which it had passed before."""
+
     @property
     def has_loss(self) -> bool:
         """Whether anything that it had is missing, or has another value."""
         return bool(self.is_gone or self.missing or self.shrunk_by or self.changed)
 
 
+class FileFate(StrEnum):
+    """What has become of a file that was at rest."""
+
+    MISSING = "missing"
+    EMPTIED = "emptied"
+    CORRUPT = "corrupt"
+    """It has other bytes, although nobody has written it."""
+    REBUILT = "rebuilt"
+    """A new container has made it again, which its start alone had not."""
+
+
+class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The files below one folder that have the same fate."""
+
+    folder: str
+    place: Place
+    fate: FileFate
+    count: int
+    example: str
+    evidence: str = ""
+    """Why the example is known to be data, as in `which a row names`."""
+
+
+class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The files of one container. `in_mounts` and `hashed` count among those `at_rest`."""
+
+    at_rest: int = 0
+    in_mounts: int = 0
+    hashed: int = 0
+    folders: tuple[FolderChange, ...] = ()
+    unused_points: tuple[str, ...] = ()
+    """Its volumes without any file. One of them may be meant for what was lost."""
+    why_unread: str = ""
+
+
+class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The services and jobs that have `started` during a trial, apart from stores."""
+
+    started: tuple[str, ...] = ()
+    why_unread: str = ""
+    """Why some of their requests to the store may not have been seen."""
+
+
 class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The user's data in one store."""
+    """The user's data in one store, in one SQLite file, or in the files of one container."""
 
     store: str
     item: str
@@ -83,3 +164,13 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     has_recovered: bool = True
     read_at: float | None = None
     """When the last comparison began."""
+    service: str = ""
+    """The one whose container has the data, unless that is in a store."""
+    files: FileCheck | None = None
+    application: ApplicationActivity | None = None
+    """Only if the description has `own_data`, and the datasets are tables."""
+
+    @property
+    def owner(self) -> str:
+        """The service or the store that has the data."""
+        return self.service or self.store

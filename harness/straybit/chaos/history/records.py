@@ -40,10 +40,14 @@ AUDIT_PROBE = "read"
 
 
 class Diagnosis(msgspec.Struct, frozen=True):
-    """A flaw in the set-up that a fault has shown, and what corrects it."""
+    """A flaw in the set-up that a fault has shown, and what corrects it.
+
+    It is about `services`, or else about all that the fault has hit.
+    """
 
     cause: str
     remedy: str
+    services: tuple[str, ...] = ()
 
 
 class FaultPeriod(msgspec.Struct, kw_only=True):
@@ -64,6 +68,7 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     is_momentary: bool = False
     """Whether a trial does not hold it during its block."""
     is_slow_to_apply: bool = False
+    is_race: bool = False
     due: float | None = None
     """When it would have ended, had straybit not waited for evidence of it."""
     receipts: tuple[Receipt | str, ...] = ()
@@ -74,6 +79,8 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     doubt: str = ""
     """Why the absence of harm would prove nothing."""
     diagnosis: Diagnosis | None = None
+    obstacle: Diagnosis | None = None
+    """What has kept a service from working again. Unlike the `diagnosis`, it explains no loss."""
 
 
 class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -315,6 +322,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """False in a test, where the time of the recovery is left to `expect_recovered`."""
     available_within_s: float | None = None
     """The limit of `expect_available`."""
+    dependents_within_s: float | None = None
+    """How long the dependents then had to work, too, if the test has expected that."""
 
     # The system before the faults
     start: float = 0.0
@@ -372,7 +381,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
     own_data: tuple[OwnDataCheck, ...] = ()
-    """One for each store with `check_own_data`."""
+    """One for each store with `check_own_data`, and those of the services in `own_data`."""
     rot: list[RotHistory] = []
     full_copies: list[FullCopy] = []
     """The nodes that `outrun_log` has left behind."""

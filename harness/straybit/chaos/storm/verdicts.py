@@ -82,6 +82,7 @@ def _describe_harm(findings: TrialFindings) -> list[str]:
         lines.append(f"did not recover: {findings.describe_problems()}")
     elif not findings.rots:
         lines += _unreadable_nodes(findings)
+    lines += [line for data in findings.data for line in data.late]
     return lines
 
 

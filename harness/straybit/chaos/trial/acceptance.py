@@ -75,7 +75,8 @@ def advise(failure: TrialFailed, system: System, accepted: Collection[Risk]) -> 
         yield f"This is worse than what the test accepts: {', '.join(new)}."
     if isinstance(system, InstrumentedSystem):
         yield from system.explain_risks(history_behind(failure), new)
-    if Risk.LATE_RECOVERY in new:
+    has_late_writes = any(layout.late for layout in history_behind(failure).workloads)
+    if Risk.LATE_RECOVERY in new and not has_late_writes:
         yield "If that is fast enough, raise `within_s`, or `recovered` in straybit_budgets."
     names = ", ".join(json.dumps(risk) for risk in Risk if risk in new or risk in accepted)
     yield "To accept this, and still fail on any other harm, begin the test with:"

@@ -57,10 +57,15 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
     The nodes have `budget_s` from the time `since` to catch up, and `probing` to take every kind.
     A wait for them is part of the recovery.
     """
-    if (workloads := observer.workloads) is None:
+    if observer.workloads is None and not observer.data_watches:
         return
     history = observer.history
     down = observer.subject.stopped() | observer.cut_off()
+    if (workloads := observer.workloads) is None:
+        has_recovered = not history.probes[-1].problems
+        audit = Audit(since=since, down=down, has_recovered=has_recovered, goes_on=False)
+        audit_own_data(observer, audit, observer.deadline(budget_s, since=since))
+        return
     is_working = not history.probes[-1].problems and not down
     if is_working:
         workloads.write_unless_waiting()

@@ -6,16 +6,18 @@ from collections.abc import Callable
 
 from straybit.chaos.checkers.availability import check_availability, spared_nodes
 from straybit.chaos.checkers.data.catalog import check_workloads
+from straybit.chaos.checkers.dependents import find_stranded
 from straybit.chaos.checkers.ledger import fault_began_at, write_logs
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
+from straybit.chaos.history.problems import short_name
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.acceptance import blame_harm
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.trial.prober import OVERDUE_S
+from straybit.chaos.trial.prober import OVERDUE_S, Prober
 from straybit.waiting import waiting_for
 
 
@@ -85,6 +87,29 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
         if excuse:
             raise InvalidTrial(f"{excuse}; {failure}", retry=Retry.SLOWER)
         raise blame_harm(TrialFailed(failure), history)
+
+
+def expect_dependents(observer: Observer, within_s: float) -> None:
+    """Raise TrialFailed or InvalidTrial unless they work within this time, during the faults."""
+    history, clock = observer.history, observer.subject.clock
+    if not set(history.dependents).difference(map(short_name, observer.cut_off())):
+        raise UnsupportedError(
+            "expect_available(callers=True) needs `callers` in x-straybit that the fault spares"
+        )
+    began = clock.now()
+    history.dependents_within_s = within_s
+    Prober(observer).await_dependents(within_s)
+    if (stranded := find_stranded(history)) is None:
+        return
+    failure = (
+        f"another node took writes, but {stranded.dependent} did not work within {within_s:g} s "
+        f"of that, while the fault lasted: {stranded.problems[0]}"
+    )
+    observer.fetch_load()
+    if excuse := excuse_absence(history, clock.now() - began, since=began, limit_s=within_s):
+        raise InvalidTrial(f"{excuse}; {failure}", retry=Retry.SLOWER)
+    log = observer.subject.system.quote_logs_since(stranded.dependent, fault_began_at(history))
+    raise blame_harm(TrialFailed(f"{failure}\n{log}".strip()), history)
 
 
 def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreLog]:

@@ -12,6 +12,7 @@ from straybit.chaos.faults.fault import Fault, FaultLog, group_by_instant
 from straybit.chaos.faults.plan import BoundStep
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
+    Halt,
     ProbeRound,
 )
 from straybit.chaos.trial.catch_up import await_catch_up
@@ -62,7 +63,13 @@ class FaultDriver:
         self.look_for_symptoms(faults)
         if any(fault.takes_turns for fault in faults):
             self._await_symptoms()
+        self._begin_reverts(faults)
         self._log.revert_each(faults)
+
+    def _begin_reverts(self, faults: Sequence[Fault]) -> None:
+        if failure := self._log.begin_reverts(faults):
+            self.history.halt = Halt(failure, self._clock.now())
+            self._schedule.changes.clear()
 
     def _await_evidence(self, faults: Iterable[Fault]) -> None:
         for fault in filter(self._log.active.__contains__, faults):
@@ -235,6 +242,7 @@ class FaultDriver:
         self._apply(self._pending())
         self._log.mark_due(self._steps.faults)
         self._await_symptoms()
+        self._begin_reverts(self._steps.faults)
 
     def _await_symptoms(self) -> None:
         self._observer.fetch_side_faults()

@@ -18,6 +18,7 @@ from straybit.chaos.history.records import STEADY_PROBE, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.trial.forwarding import require_forwarded
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.recorder import Recorder
 from straybit.target import Answer, Notice, State, Step, System
 from straybit_faults.flip import Flip
@@ -202,6 +203,10 @@ class Guard(InstrumentedSystem):
         """See InstrumentedSystem."""
         return self._instruments.read_rotten_objects(recorder)
 
+    def watch_own_data(self) -> Sequence[DataWatch]:
+        """See InstrumentedSystem."""
+        return self._instruments.watch_own_data()
+
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""
         return self._instruments.find_dead(since)
@@ -209,6 +214,10 @@ class Guard(InstrumentedSystem):
     def quote_log(self, node: str) -> str:
         """See InstrumentedSystem."""
         return self._instruments.quote_log(node)
+
+    def quote_logs_since(self, dependent: str, since: float) -> str:
+        """See InstrumentedSystem."""
+        return self._instruments.quote_logs_since(dependent, since)
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """See InstrumentedSystem."""

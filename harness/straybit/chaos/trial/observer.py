@@ -17,7 +17,9 @@ from straybit.chaos.checkers.attribution import names_of, receiver_of
 from straybit.chaos.checkers.clients import describe_damage, first_sent_at
 from straybit.chaos.checkers.damage import receivers_of
 from straybit.chaos.checkers.delivery import find_read_times, is_in_proxy, needs_reading
+from straybit.chaos.checkers.dependents import find_any_failed_dependent
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.ledger import fault_began_at
 from straybit.chaos.checkers.load import load_for_waits
 from straybit.chaos.checkers.objects import all_answers
 from straybit.chaos.checkers.uploads import unjudged_uploads
@@ -36,6 +38,7 @@ from straybit.chaos.trial.deadline import Deadline, load_of
 from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import WorkloadStart
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.recorder import OperationLog, Recorder, next_event
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.target import Answer, Backend, State, Step
@@ -72,6 +75,8 @@ class Observer:
         self.history = history
         self.stage = TrialStage.FAULT
         self.workloads: WorkloadSet | None = None
+        self.data_watches: list[DataWatch] = []
+        """Those outside the stores. The `workloads` have the others."""
         self._system = subject.system
         self._backend = subject.backend
         self._log = log
@@ -327,10 +332,23 @@ class Observer:
         self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
 
     def fetch_last_output(self) -> None:
-        """Keep the log of a dead node, or else of the one that maintenance has started last."""
-        of_dead = map(self._system.quote_log, self.history.dead)
+        """Keep the log of a dependent that has failed, or of a dead node.
+
+        Without either, keep that of the node which maintenance has started last.
+        If maintenance has halted, the dependents only show the consequence.
+        """
+        history = self.history
+        of_dependents = (
+            self._system.quote_logs_since(name, fault_began_at(history))
+            for name in filter(None, [find_any_failed_dependent(history)])
+        )
+        of_dead = map(self._system.quote_log, history.dead)
         of_faults = (fault.quote_log() for fault in reversed(self._periods))
-        self.history.last_output = next(filter(None, itertools.chain(of_dead, of_faults)), "")
+        if history.halt:
+            quotes = itertools.chain(of_dead, of_faults, of_dependents)
+        else:
+            quotes = itertools.chain(of_dependents, of_dead, of_faults)
+        history.last_output = next(filter(None, quotes), "")
 
     def fetch_away(self) -> None:
         """Update the services that the test has left down or cut off."""
@@ -401,8 +419,9 @@ class Observer:
         self.fetch_all()
         for fault, period in self._periods.items():
             period.effect, period.doubt = fault.describe_effect(), fault.explain_doubt()
-            period.diagnosis = fault.diagnose()
-        if history.exits or any(probes.problems for probes in history.probes[-1:]):
+            period.diagnosis, period.obstacle = fault.diagnose(), fault.find_obstacle()
+        is_broken = any(probes.problems for probes in history.probes[-1:])
+        if history.exits or history.halt or is_broken or find_any_failed_dependent(history):
             self.fetch_last_output()
         history.ended = self.subject.clock.now()
         findings = TrialFindings(history)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from straybit.chaos.checkers.data.once import WriteOnceFindings
 from straybit.chaos.checkers.data.own import OwnDataFindings
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.record import outcome_if_logged
@@ -100,12 +101,21 @@ def check_recovered(
     history = findings.history
     if findings.has_lost_writes:
         own = OwnDataFindings(history).harm
-        lines = [findings.data_problems[0], *own, *history.effects, findings.recovery.problems[0]]
+        through = WriteOnceFindings(history).harm_through_application
+        lines = [
+            findings.data_problems[0],
+            *through,
+            *own,
+            *history.effects,
+            findings.recovery.problems[0],
+        ]
         fail(history, "\n".join(dict.fromkeys(lines)))
     verdict = judge_recovery(findings, within_s, steady_s=system.steady_s)
     if verdict.is_doubt:
         void(history, verdict.message, verdict.retry)
     if verdict.timing is Timing.MISSED:
         fail(history, "\n".join([verdict.message, *history.effects]))
+    if late := [line for data in findings.data for line in data.late]:
+        fail(history, "\n".join([*late, *history.effects]))
     if reason := why_untimed(history):
         void(history, f"{reason}. {system.probe_advice}".strip())

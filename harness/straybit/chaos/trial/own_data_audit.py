@@ -18,15 +18,15 @@ INTERVAL_S = 0.3
 
 def audit_own_data(observer: Observer, audit: Audit, deadline: Deadline) -> None:
     """Put a check of each store into the history. Data may come back until the `deadline`."""
-    if (workloads := observer.workloads) is None:
-        return
     history = observer.history
     checks = {check.store: check for check in history.own_data}
-    for watch in list(workloads.data_watches):
-        check = _OwnDataAudit(observer, audit, watch).await_result(deadline)
-        checks[check.store] = check
-        if not all(harm.excuse for harm in judge_own_data(check, history)):
-            workloads.data_watches.remove(watch)  # a later repair must not be blamed for it
+    in_stores = [] if observer.workloads is None else observer.workloads.data_watches
+    for watches in (in_stores, observer.data_watches):
+        for watch in list(watches):
+            check = _OwnDataAudit(observer, audit, watch).await_result(deadline)
+            checks[check.store] = check
+            if not all(harm.excuse for harm in judge_own_data(check, history)):
+                watches.remove(watch)  # a later repair must not be blamed for it
     history.own_data = tuple(checks.values())
 
 

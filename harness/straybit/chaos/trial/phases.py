@@ -267,6 +267,7 @@ class Phases:
             begin_workload = self._cleanup.enter_context(reservation)
         with waiting_for("a steady cluster before the fault", timeout_s):
             problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
+        data_watches = [] if problems else list(system.watch_own_data())
         workload_start = (
             WorkloadStart(why_none=problems[0]) if problems else self._store_first(begin_workload)
         )
@@ -282,6 +283,7 @@ class Phases:
         self._started_observer = observer
         self.history.unsteady = problems
         observer.use_workload(workload_start)
+        observer.data_watches = data_watches
         self._cleanup.enter_context(observer.watching())
         self._suspects = self._subject.earlier.unnoticed_flips[-1:]
         start = self._options.start

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from straybit.chaos.checkers.dependents import stores_work_since
+from straybit.chaos.history.problems import short_name
+from straybit.chaos.history.visitor import APPLICATION
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.trial import workload_probes
 from straybit.chaos.trial.observer import Observer
@@ -25,12 +27,24 @@ class ProbeChoice:
 
     def for_symptoms(self) -> list[HealthProbe]:
         """Return those that can notice a fault."""
-        probes = _independent(self._system.health_probes(is_disrupted=True))
-        symptoms = [probe for probe in probes if probe.is_symptom]
+        probes = [one for one in self._system.health_probes(is_disrupted=True) if one.is_symptom]
+        symptoms = _independent(probes)
         if not self._system.has_tests_own_probe:  # that one alone says what is broken
             of_workloads = workload_probes.symptom_probes(self._observer)
             symptoms = [*self._with_state(symptoms), *of_workloads]
+            # Their failure says nothing about the return of a store, but it does about their own.
+            away = set(map(short_name, self._observer.cut_off()))
+            if not away.isdisjoint(self._history.dependents) or all(
+                one.is_application for one in self._history.workloads
+            ):
+                symptoms += [probe for probe in probes if probe.dependent]
         return [*symptoms, *self._observer.probes_of_faults()]
+
+    def for_dependents(self, since: float) -> list[HealthProbe]:
+        """Return those of the dependents that a fault has spared."""
+        away = set(map(short_name, self._observer.cut_off()))
+        probes = self._system.health_probes(is_disrupted=True, since=since)
+        return [probe for probe in probes if probe.dependent and probe.dependent not in away]
 
     def for_interlude(self) -> list[HealthProbe]:
         """Return those that show a node's return between two faults."""
@@ -56,7 +70,9 @@ class ProbeChoice:
         of_workloads = [] if has_own else workload_probes.recovery_probes(observer)
         # An application may reach its store through a proxy, so the system's dependents are last.
         dependents = [probe for probe in of_system if probe.dependent]
-        return [*observer.probes_of_faults(), *_independent(of_system), *of_workloads, *dependents]
+        of_stores = [probe for probe in of_workloads if probe.dependent != APPLICATION]
+        dependents += [probe for probe in of_workloads if probe.dependent == APPLICATION]
+        return [*observer.probes_of_faults(), *_independent(of_system), *of_stores, *dependents]
 
     def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
         """Add the state just before the probes that could repair it."""

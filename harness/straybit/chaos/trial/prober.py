@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 
 from straybit.chaos.checkers.damage import excused_span
-from straybit.chaos.checkers.dependents import own_budget_since
+from straybit.chaos.checkers.dependents import excused_exits, own_budget_since
 from straybit.chaos.checkers.full_copies import has_unread_copy
 from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
 from straybit.chaos.history.operations import TrialStage
@@ -100,6 +100,26 @@ class Prober:
 
         with waiting_for("the fault to show", self.symptom_timeout_s):
             self._clock.wait_until(have_all_shown, self.symptom_timeout_s, every_s=self._every_s)
+
+    def await_dependents(self, within_s: float) -> None:
+        """Probe them while the faults last, until they work steadily or their time is up."""
+        probes = self._choice.for_dependents(since=self._clock.now())
+        deadline = self._observer.deadline(within_s)
+
+        def should_give_up() -> bool:
+            last = self._history.probes[-1]
+            is_dead = last.results[-1].dependent in self._subject.system.find_dead(-math.inf)
+            return is_dead or deadline.has_passed(last.began)
+
+        with suppress(NotSteadyError), waiting_for("the application to follow", within_s):
+            await_steady(
+                partial(self._run_round, probes),
+                self._clock,
+                budget_s=math.inf,
+                probes=self._subject.steady_rounds,
+                every_s=self._every_s,
+                give_up=should_give_up,
+            )
 
     # -- between two faults ------------------------------------------------------------------------
 
@@ -262,7 +282,8 @@ class Prober:
         if is_everywhere and self._subject.system.is_beyond_recovery():
             return True
         self._observer.fetch_exits()
-        has_crashed = any(not exit.host for exit in history.exits)
+        excused = excused_exits(history)
+        has_crashed = any(not (exit.host or exit.service in excused) for exit in history.exits)
         round_began = history.probes[-1].results[0].began
         if has_crashed or (wrong and self._counts_passing_damage()):
             return deadline.is_due(round_began)

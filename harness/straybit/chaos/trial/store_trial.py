@@ -15,6 +15,7 @@ from straybit.chaos.trial.budgets import to_seconds
 from straybit.chaos.trial.data_expectations import (
     await_available,
     check_available,
+    expect_dependents,
     require_workload,
 )
 from straybit.chaos.trial.failures import blaming_harm, fail, require_valid
@@ -58,14 +59,19 @@ class StoreTrial(Phases):
         """Stop the node of this trial's `Retire` now, unless it has exited by itself."""
         self._driver.bring_forward(Retire, node, wait=False)
 
-    def expect_available(self, *, within_s: float | str | None = None) -> None:
+    def expect_available(
+        self, *, within_s: float | str | None = None, callers: bool = False
+    ) -> None:
         """Check that writes succeed within `within_s` seconds of the fault, and until its end.
 
         The default is the budget `recovered`. Call this inside the `with` block.
         One node that the fault has spared is enough. With a driver, it must be in the same shard.
+        With `callers=True`, the `callers` of x-straybit must then work, too, within as long again.
         Raises TrialFailed, here or at the end of the block.
         """
         self._require_workload("expect_available")
+        if callers and self._is_judged:
+            raise UnsupportedError("call expect_available(callers=True) inside the `with` block")
         if self._steps.damages_files:
             raise UnsupportedError(
                 "the workload pauses for BitRot, so expect_available cannot tell; use Kill"
@@ -78,6 +84,8 @@ class StoreTrial(Phases):
                 self._require_valid()
             await_available(self._observer, within_s, meanwhile=self._driver.observe_fault)
         check_available(self.history, within_s, until=self.history.reverted or self._clock.now())
+        if callers:
+            expect_dependents(self._observer, within_s)
         self._was_available = True
 
     def _confirm_available(self) -> None:

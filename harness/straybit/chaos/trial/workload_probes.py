@@ -9,6 +9,7 @@ from straybit.chaos.checkers.ledger import fault_began_at
 from straybit.chaos.checkers.stores import in_store
 from straybit.chaos.history.problems import Problem
 from straybit.chaos.history.records import WORKLOAD_PROBE, WRITE_PROBE
+from straybit.chaos.history.visitor import APPLICATION
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.workload.capabilities import SpotChecker, TrafficProbe, ValueWriter
@@ -39,7 +40,14 @@ def recovery_probes(observer: Observer) -> list[HealthProbe]:
         return [in_store(history, workload.layout.name, problem) for problem in problems]
 
     workloads = _probing(observer)
-    of_nodes = [HealthProbe(WRITE_PROBE, partial(refusals, workload)) for workload in workloads]
+    of_nodes = [
+        HealthProbe(
+            WRITE_PROBE,
+            partial(refusals, workload),
+            dependent=APPLICATION if workload.layout.is_application else "",
+        )
+        for workload in workloads
+    ]
     of_proxies = [
         HealthProbe(WRITE_PROBE, partial(find_refusal, workload.values, proxy), dependent=proxy)
         for workload in ValueWriter.among(workloads)

@@ -1,4 +1,4 @@
-"""Write without pauses just before a power failure.
+"""Write without pauses just before a power failure, or a kill beside an application.
 
 In the time that a kill takes, a store's timer could otherwise sync the latest writes.
 """
@@ -6,6 +6,7 @@ In the time that a kill takes, a store's timer could otherwise sync the latest w
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -18,6 +19,8 @@ WRITERS = 3
 MAX_WRITERS = 64
 """For all stores, together with those whose last write still hangs."""
 PAUSE_S = 0.005
+MAX_THROUGH_APPLICATION = 200
+"""Each may take a process to read back."""
 
 
 @contextmanager
@@ -38,8 +41,11 @@ def hurrying(written: Sequence[UniqueValues], lane: Lane, clock: WorkloadClock) 
 
 def _hurry(unique: UniqueValues, lane: Lane, has_ended: Signal) -> None:
     def keep_writing(node: str) -> None:
-        while not has_ended.wait(PAUSE_S):
-            unique.write(node)
+        backlog = unique.store.backlog
+        limit = len(unique.acknowledged) + MAX_THROUGH_APPLICATION if backlog else math.inf
+        while not has_ended.wait(PAUSE_S) and len(unique.acknowledged) < limit:
+            if not (backlog and backlog.excess_s(unique.clock.now())):
+                unique.write(node)
 
     latest = {write.node: write for write in unique.so_far().writes}
     nodes = [node for node, write in latest.items() if write.is_ok]

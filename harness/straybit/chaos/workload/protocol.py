@@ -229,6 +229,8 @@ def layout_for_next_round(layout: L, *, first_event: int) -> L:
         left_down=(),
         deleted=(),
         flipped={},
+        late={},
+        why_blind="",
         why_stopped="",
         stopped_at=0.0,
     )

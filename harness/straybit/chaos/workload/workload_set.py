@@ -48,6 +48,10 @@ class WorkloadSet:
         """Return the data of each store, for a fault that aims at it."""
         return [writer.values for writer in ValueWriter.among(self)]
 
+    def stored_values(self) -> list[UniqueValues]:
+        """Like `unique_values`, without those that an application stores in its own way."""
+        return [values for values in self.unique_values() if not values.layout.is_application]
+
     def by_type(self) -> list[list[Workload]]:
         """Return the workloads of each kind."""
         return [list(workloads) for _, workloads in itertools.groupby(self, type)]

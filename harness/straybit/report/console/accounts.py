@@ -107,7 +107,8 @@ def _with_faults(history: TrialHistory) -> partial[Account]:
 
 def _notable_effects(history: TrialHistory) -> list[str]:
     """Every power failure has a list of files for each node, which only explains a loss."""
-    lists = "\n".join(period.effect for period in history.periods if period.kind == "PowerLoss")
+    cuts = (period for period in history.periods if period.kind in ("PowerLoss", "Reboot"))
+    lists = "\n".join(period.effect for period in cuts)
     return [effect for effect in history.effects if effect not in lists]
 
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
-from straybit.chaos.checkers.dependents import find_failed_dependent
+from straybit.chaos.checkers.dependents import find_failed_dependent, has_hit_store
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.keys.harm import Harm, check_keys
 from straybit.chaos.checkers.keys.logs import hot_key_logs
@@ -17,8 +17,8 @@ from straybit.report.suite.wording import in_stores, join_phrases, name_faults
 
 _OF_CALLERS = {
     Risk.NO_FAILOVER: "another node took over, but {} did not follow in time",
-    Risk.LATE_RECOVERY: "the store had recovered, but {} took longer than the budget",
-    Risk.NO_RECOVERY: "the store had recovered, but {} did not work again",
+    Risk.LATE_RECOVERY: "{} took longer than the budget",
+    Risk.NO_RECOVERY: "{} did not work again",
 }
 
 
@@ -46,6 +46,9 @@ def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
     own = [
         one for one in OwnDataFindings(findings.history).proven if one.risk is Risk.LOST_OLD_DATA
     ]
+    if clause := _through_application(findings, risks, has_lost_own=bool(own)):
+        yield clause
+        risks = set(risks) - {Risk.LOST_WRITES, Risk.LOST_OLD_DATA}
     if Risk.LOST_WRITES in risks:
         old = " (old ones too)" if Risk.LOST_OLD_DATA in risks and not own else ""
         yield _describe_loss(findings) + old
@@ -66,6 +69,22 @@ def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
         yield f"wrong data {fate}{_where(findings, Risk.WRONG_DATA)}{remark}"
     elif Risk.SPREAD in risks:
         yield f"the damage spread to other nodes{_where(findings, Risk.SPREAD)}"
+
+
+def _through_application(
+    findings: TrialFindings, risks: Collection[Risk], *, has_lost_own: bool
+) -> str:
+    """Set old data apart from the latest writes, if the application has lost any."""
+    losses = {Risk.LOST_WRITES, Risk.LOST_OLD_DATA}.intersection(risks)
+    harmed = [one for data in findings.data for one in data.find_risks_by_store()]
+    if not any(layout.is_application and risk in losses for layout, risk in harmed):
+        return ""
+    if old := [layout.name for layout, risk in harmed if risk is Risk.LOST_OLD_DATA]:
+        stores = join_phrases(list(dict.fromkeys(old)))
+        return f"OLD DATA was lost in {stores}, and not only the latest writes"
+    names = dict.fromkeys(layout.name for layout, risk in harmed if risk in losses)
+    clause = f"{join_phrases(list(names))} had lost the latest acknowledged writes"
+    return clause if has_lost_own else f"{clause} (but no old data)"
 
 
 def _describe_loss(findings: TrialFindings) -> str:
@@ -91,16 +110,26 @@ def _in_own_words(findings: TrialFindings, risk: Risk) -> str:
 
 
 def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
-    callers = {risk: find_failed_dependent(findings.history, risk) for risk in risks}
-    yield from (_OF_CALLERS[risk].format(caller) for risk, caller in callers.items() if caller)
+    history = findings.history
+    callers = {risk: find_failed_dependent(history, risk) for risk in risks}
+    for risk, caller in callers.items():
+        is_after_store = risk is not Risk.NO_FAILOVER and has_hit_store(history)
+        if caller:
+            yield "the store had recovered, but " * is_after_store + _OF_CALLERS[risk].format(
+                caller
+            )
     risks = [risk for risk in risks if not callers[risk]]
     if Risk.CRASH in risks:
         yield f"{', '.join(findings.crashed)} crashed{_where(findings, Risk.CRASH)}"
     if Risk.NO_FAILOVER in risks:
         yield f"no other node{_where(findings, Risk.NO_FAILOVER)} took over the writes in time"
-    if Risk.LATE_RECOVERY in risks:
+    if Risk.LATE_RECOVERY in risks and any(data.late for data in findings.data):
+        yield "the application had not finished some acknowledged writes"
+    elif Risk.LATE_RECOVERY in risks:
         yield f"the recovery{_where(findings, Risk.LATE_RECOVERY)} took longer than its budget"
     if Risk.NO_RECOVERY in risks and findings.clients.hung and not findings.stays_broken:
         yield "a request hung"
+    elif Risk.NO_RECOVERY in risks and history.dead and any(one.is_race for one in history.faults):
+        yield f"{join_phrases(history.dead)} did not come back"
     elif Risk.NO_RECOVERY in risks:
         yield f"{_who(findings, Risk.NO_RECOVERY)} did not fully recover"

@@ -140,6 +140,8 @@ def _describe_harm(test: ReportedTest, counts: WriteCounts) -> str:
     parts = []
     if damage := _describe_damage(test, counts):
         parts.append(damage + _in_harmed_stores(test, counts))
+    if Risk.LOST_OLD_DATA in _risks_of(test):
+        parts.append("OLD DATA")
     if counts.unread_keys or any(account.has_unread_data for account in test.accounts):
         parts.append("some unreadable")
     return ", ".join(parts)
@@ -166,8 +168,10 @@ def _harm_to_keys(test: ReportedTest) -> set[str]:
 def _describe_intact(test: ReportedTest, counts: WriteCounts) -> str:
     if _has_failed_round(test):  # its record does not say whether other data was harmed
         return "see the failure"
+    if test.data and all(check.has_no_data for check in test.data):
+        return "no data yet"
     if not counts.intact:
-        return NOT_CHECKED
+        return "intact" if any(check.own_intact for check in test.data) else NOT_CHECKED
     return "partly checked" if counts.unchecked else "intact"
 
 

@@ -35,7 +35,7 @@ def name_faults(history: TrialHistory) -> str:
     phrases = _describe_flips(history.flips, _name_flip)
     periods = [period for period in history.periods if period.name not in history.flips]
     for period in periods:
-        if noun := _NOUNS.get(period.kind):
+        if not period.is_race and (noun := _NOUNS.get(period.kind)):
             alike = [other for other in periods if other.kind == period.kind]
             nodes = name_services(node for other in alike for node in other.services)
             phrases.append(

@@ -14,12 +14,13 @@ from straybit.chaos.workload.connections.limits import Limit, Unit
 from straybit.chaos.workload.connections.transactions import AbortedError, Committed, ListStep
 from straybit.stores.capabilities import BackupStressor
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
-from straybit.stores.mysql.contents import read_table
+from straybit.stores.mysql.contents import find_hidden_writer, find_texts, read_table, read_texts
 from straybit.stores.mysql.survey import MysqlSurveyor
 from straybit.stores.own_data.contents import (
-    DatasetReader,
+    FoundText,
     Parts,
     Sample,
+    TableReader,
 )
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 from straybit.stores.sql import NoTableError, SqlResult
@@ -86,7 +87,7 @@ class MysqlSettings(StoreSettings, frozen=True, kw_only=True):
 
 
 class MysqlDriver(
-    TransactionDriver[MysqlSettings, "pymysql.Connection[Any]"], BackupStressor, DatasetReader
+    TransactionDriver[MysqlSettings, "pymysql.Connection[Any]"], BackupStressor, TableReader
 ):
     """A replica would take the writes of root, and never pass them on, so it is sent none.
 
@@ -294,6 +295,18 @@ class MysqlDriver(
     def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
         """See DatasetReader."""
         return read_table(self._records, dataset, sample)
+
+    def read_texts(self, dataset: Dataset) -> Iterator[str]:
+        """See TableReader."""
+        return read_texts(self._records, dataset)
+
+    def find_texts(self, dataset: Dataset, marker: str) -> list[FoundText]:
+        """See TextFinder."""
+        return find_texts(self._records, dataset, marker)
+
+    def find_hidden_writer(self, dataset: Dataset) -> str:
+        """See TableReader."""
+        return find_hidden_writer(self._records, dataset)
 
     def surveyor(self) -> MysqlSurveyor:
         """See Driver."""

@@ -8,6 +8,8 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import NamedTuple
 
+import msgspec
+
 from straybit.chaos.history.own_data import DatasetChange, Divergence
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.own_data.contents import EXPIRING, Contents, Item, Parts
@@ -74,6 +76,7 @@ class Comparison:
         self._was_at_rest = False
         self._ignores_versions = False
         self._seeded: Reading | None = None
+        self._size_after: int | None = None
 
     def keep_resting(self, now: Reading) -> None:
         """Expect only the items that are the same in this reading. A restore writes each anew."""
@@ -97,6 +100,7 @@ class Comparison:
     def start_over(self) -> None:
         """Forget what the later readings have shown."""
         self._answering = set()
+        self._size_after = None
 
     def add(self, after: Reading, *, restarted: Collection[str]) -> DatasetChange:
         """Return the change up to this reading. `restarted` are nodes."""
@@ -120,6 +124,8 @@ class Comparison:
         errors = {node: error for node, error in after.errors.items() if node in before.parts}
         if len(parts) < len(old) and not (is_gone or errors):
             why_unread = why_unread or "no node showed a copy"
+        if self._size_after is None and new:
+            self._size_after = sum(_largest_size(one) or 0 for one in new.values())
         return DatasetChange(
             dataset=self.dataset,
             nodes=tuple(sorted(after.holders if parts else ())),
@@ -142,6 +148,9 @@ class Comparison:
             other_writer=next((one.other_writer for one in copies if one.other_writer), ""),
             errors=errors if old else {},
             why_unread=why_unread,
+            size_after=self._size_after,
+            same_values=sum(part.count_same_values() for part in parts),
+            was_replaced=any(part.was_replaced for part in parts),
         )
 
     def _follow_disagreements(self, parts: Collection[_Part], after: Reading) -> Divergence | None:
@@ -160,6 +169,23 @@ class Comparison:
             is_loss=all(one.is_loss for one in self._lasting),
             lasted_s=round(after.at - self._lasting_since, 3),
         )
+
+
+def prefer_original(change: DatasetChange, original: Reading, after: Reading) -> DatasetChange:
+    """Return the change since the `original` instead, if that has more to lose than the copy."""
+    inherited = Comparison(change.dataset, original).add(after, restarted=())
+    if (inherited.size or 0) <= (change.size or 0) or inherited.why_unread:
+        return change
+    return msgspec.structs.replace(
+        inherited,
+        wipe=change.wipe,
+        was_replaced=change.was_replaced,
+        size_after=change.size_after,
+        is_inherited=True,
+        corrupt=0,
+        divergence=None,
+        was_reset=False,
+    )
 
 
 class _Part:
@@ -184,6 +210,17 @@ class _Part:
     def fates(self) -> Iterator[_Fate]:
         for key, item in self._agreed.items():
             yield _fate_of(item, list(filter(None, self._items_now(key))))
+
+    def count_same_values(self) -> int:
+        return sum(
+            any(now is not None and now.digest == item.digest for now in self._items_now(key))
+            for key, item in self._agreed.items()
+        )
+
+    @property
+    def was_replaced(self) -> bool:
+        nodes = self._old.keys() & self._new.keys()
+        return any(self._old[node].identity != self._new[node].identity for node in nodes)
 
     @property
     def has_new_items(self) -> bool:

@@ -17,6 +17,9 @@ MAX_SAMPLE_BYTES = 8_000_000
 """For a store that sends the values themselves, instead of their digests."""
 MAX_SINGLE_READS = 200
 """For a store that takes a request for each item."""
+MAX_TEXT_ROWS = 2_000
+MAX_TEXT_LENGTH = 2_000
+MAX_FOUND_TEXTS = 5_000
 UNSHARDED = ""
 """The name of a dataset's only part."""
 
@@ -55,6 +58,8 @@ class Contents:
     """Whether only a crash empties it."""
     lifetime: Hashable = None
     """A value that changes then. By default, a lifetime ends with each exit of the node."""
+    identity: Hashable = None
+    """A value that changes when it is dropped and created again, or truncated."""
     other_writer: str = ""
     """See `DatasetChange`."""
 
@@ -84,6 +89,33 @@ class DatasetReader(Connection):
 
         Raises MissingDatasetError, ServerError if the node cannot serve it, and OSError.
         """
+
+
+class FoundText(NamedTuple):
+    """A match, and what has it, such as `the table orders`."""
+
+    place: str
+    text: str
+
+
+class TextFinder(DatasetReader):
+    """A store in which straybit can see where the application has put an id."""
+
+    @abstractmethod
+    def find_texts(self, dataset: Dataset, marker: str) -> Iterable[FoundText]:
+        """Return up to `MAX_FOUND_TEXTS` that have a word. Raises as `read_dataset` does."""
+
+
+class TableReader(TextFinder):
+    """A store of SQL, whose requests straybit can read. Methods raise as `read_dataset` does."""
+
+    @abstractmethod
+    def read_texts(self, dataset: Dataset) -> Iterable[str]:
+        """Return the beginning of each text in the first `MAX_TEXT_ROWS` rows."""
+
+    @abstractmethod
+    def find_hidden_writer(self, dataset: Dataset) -> str:
+        """Return what may change rows without a statement that names their table, or ""."""
 
 
 def digest_of(data: bytes) -> bytes:

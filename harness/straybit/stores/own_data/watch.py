@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from typing import Any
+
+from msgspec.structs import replace
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.history.own_data import DatasetChange, OwnDataCheck
@@ -15,9 +17,15 @@ from straybit.chaos.workload.connections.pool import Connect
 from straybit.chaos.workload.recorder import describe_error
 from straybit.stores.driver import ServerError
 from straybit.stores.node import StoreRun
-from straybit.stores.own_data.comparison import Comparison, Reading
-from straybit.stores.own_data.contents import DatasetReader, MissingDatasetError, Sample
+from straybit.stores.own_data.comparison import Comparison, Reading, prefer_original
+from straybit.stores.own_data.contents import (
+    DatasetReader,
+    MissingDatasetError,
+    Sample,
+    TableReader,
+)
 from straybit.stores.own_data.volatile import Outage, VolatileData, would_be_lost
+from straybit.stores.own_data.witness import Witness
 from straybit.stores.surveyor import MAX_DATASETS
 
 MAX_ITEMS = 5_000
@@ -44,11 +52,18 @@ def read_volatile(survey: StoreSurvey, connect: Connect) -> VolatileData:
     return VolatileData(readings, other, survey.why_no_datasets)
 
 
+def read_few(dataset: Dataset, nodes: Sequence[str], connect: Connect) -> Reading:
+    """Read a few items of any dataset."""
+    with closing(_Readers(nodes, connect)) as readers:
+        return readers.read(dataset, Sample(FEW_ITEMS))
+
+
 class OwnDataWatch:
     """Reads the datasets of a survey at once. See `DataWatch`.
 
     `find_writer` returns who else can write to the store, or an empty string.
     A copy has lost the `inherited` data already. That counts if a trial would have lost it.
+    With a `witness`, the driver is a `TableReader`, and the application is no unknown writer.
     """
 
     def __init__(
@@ -62,7 +77,9 @@ class OwnDataWatch:
         away: Collection[str] = (),
         inherited: Sequence[tuple[Dataset, Reading]] = (),
         last_outage: Callable[[str], Outage | None] = lambda _: None,
+        witness: Witness | None = None,
     ) -> None:
+        self._witness = witness
         self._inherited = inherited
         self._last_outage = last_outage
         self._survey = survey
@@ -76,7 +93,9 @@ class OwnDataWatch:
         self._omissions = list(_describe_unlisted(survey))
         with closing(self._open(away)) as readers:
             self._read_first(readers)
-            self._other_writer = find_writer() or self._find_unknown_writer(readers)
+            self._other_writer = find_writer()
+            if not (self._other_writer or witness):
+                self._other_writer = self._find_unknown_writer(readers)
 
     def _open(self, away: Collection[str]) -> _Readers:
         nodes = [node.name for node in self._run.nodes if node.name not in away]
@@ -142,6 +161,7 @@ class OwnDataWatch:
             node.name for node in nodes if node.incarnation() != self._incarnations.get(node.name)
         ]
         with closing(self._open(away)) as readers:
+            compared = []
             for comparison, sample in self._watched:
                 dataset = comparison.dataset
                 if only is None:
@@ -150,6 +170,15 @@ class OwnDataWatch:
                     continue
                 reading = readers.read(dataset, sample) if comparison.before.holders else Reading()
                 self._changes[dataset.name] = comparison.add(reading, restarted=restarted)
+                compared.append(dataset.name)
+            activity = None
+            if (witness := self._witness) is not None:
+                activity = witness.look()
+                for name in compared:
+                    change = _with_requests(self._changes[name], witness, readers)
+                    if activity.started:
+                        change = _with_original(change, witness, readers)
+                    self._changes[name] = change
             self._compare_inherited(readers, restarted)
         return OwnDataCheck(
             store=self._survey.name,
@@ -159,6 +188,7 @@ class OwnDataWatch:
             other_writer=self._other_writer or self._find_writer(),
             has_restarted=bool(restarted),
             away=tuple(node.name for node in nodes if node.name in away),
+            application=activity,
         )
 
     def _compare_inherited(self, readers: _Readers, restarted: Collection[str]) -> None:
@@ -172,6 +202,27 @@ class OwnDataWatch:
                 self._changes[dataset.name] = change
             elif dataset.name not in {comparison.dataset.name for comparison, _ in self._watched}:
                 self._changes.pop(dataset.name, None)
+
+
+def _with_requests(change: DatasetChange, witness: Witness, readers: _Readers) -> DatasetChange:
+    dataset = change.dataset
+    is_explained = witness.explains(dataset)
+    needs_writer = change.has_loss and not (is_explained or change.is_gone)
+    return replace(
+        change,
+        wipe=witness.find_wipe(dataset),
+        was_replaced=change.was_replaced and not witness.is_wiped_routinely(dataset),
+        is_explained=is_explained,
+        other_writer=readers.find_hidden_writer(dataset) if needs_writer else "",
+    )
+
+
+def _with_original(change: DatasetChange, witness: Witness, readers: _Readers) -> DatasetChange:
+    """What a start wipes, the copy's first one has wiped already."""
+    if not (change.wipe or change.was_replaced):
+        return change
+    after = readers.read(change.dataset, Sample(FEW_ITEMS))
+    return prefer_original(change, witness.read_original(change.dataset), after)
 
 
 class _Readers:
@@ -202,6 +253,12 @@ class _Readers:
 
         LIVE.together([partial(ask, node) for node in self._readers])
         return reading
+
+    def find_hidden_writer(self, dataset: Dataset) -> str:
+        for reader in self._readers.values():
+            with suppress(OSError):
+                return TableReader.of(reader).find_hidden_writer(dataset)
+        return "a trigger or a foreign key"
 
     def close(self) -> None:
         for reader in self._readers.values():

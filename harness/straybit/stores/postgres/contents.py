@@ -1,14 +1,18 @@
-"""Read a user's table in PostgreSQL. The server sends only hashes."""
+"""Read a user's table in PostgreSQL. For a comparison, the server sends only hashes."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.own_data.contents import (
+    MAX_FOUND_TEXTS,
+    MAX_TEXT_LENGTH,
+    MAX_TEXT_ROWS,
     UNSHARDED,
     Contents,
+    FoundText,
     Item,
     MissingDatasetError,
     Parts,
@@ -38,9 +42,34 @@ SELECT format('%I.%I', nspname, relname), relpersistence = 'u', pg_is_in_recover
         + (SELECT coalesce(sum(xmin::text::bigint), 0) FROM pg_enum),
     (SELECT stats_reset::text FROM pg_stat_bgwriter),
     EXISTS (SELECT FROM pg_stat_activity
-        WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND application_name <> 'straybit')
+        WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND application_name <> 'straybit'),
+    c.relfilenode::text
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE nspname = {schema}::name AND relname = {table}::name AND relkind = 'r'
+"""
+_NAMED = """
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE nspname = {schema}::name AND relname = {table}::name
+"""
+_TEXT_COLUMNS = f"""
+SELECT format('%I.%I', nspname, relname),
+    (SELECT string_agg(format('left(%I::text, {MAX_TEXT_LENGTH})', attname), ', ')
+        FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
+        WHERE attrelid = c.oid AND attnum > 0
+            AND (typcategory IN ('S', 'A') OR typname IN ('uuid', 'json', 'jsonb')))
+"""
+_HIDDEN_WRITER = r"""
+SELECT CASE
+    WHEN EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'
+        AND (confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r'))) THEN 'a foreign key'
+    WHEN EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid) THEN 'a request to its parent'
+    WHEN EXISTS (SELECT FROM pg_depend WHERE refobjid = c.oid
+        AND classid IN ('pg_rewrite'::regclass, 'pg_proc'::regclass)) THEN 'a view or a function'
+    WHEN EXISTS (SELECT FROM pg_proc WHERE oid >= 16384
+        AND prosrc ~* '\m(delete|truncate|update|merge|execute)\M') THEN 'a function'
+    WHEN EXISTS (SELECT FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL
+        AND client_addr IS NULL AND application_name <> 'straybit') THEN 'a local session'
+    ELSE '' END
 """
 
 _Ask = Callable[[str], SqlResult]
@@ -54,6 +83,7 @@ class _Table(NamedTuple):
     layout: int
     last_reset: str | None
     has_other_sessions: bool
+    file_number: str
 
 
 def read_table(ask: _Ask, dataset: Dataset, sample: Sample) -> Parts:
@@ -72,6 +102,36 @@ def read_table(ask: _Ask, dataset: Dataset, sample: Sample) -> Parts:
         raise MissingDatasetError from None
 
 
+def read_texts(ask: _Ask, dataset: Dataset) -> list[str]:
+    """See `TableReader`."""
+    table, columns = _ask_about(ask, dataset, _TEXT_COLUMNS)
+    rows = ask(f"SELECT {columns} FROM ONLY {table} LIMIT {MAX_TEXT_ROWS}").rows if columns else ()
+    return [text for row in rows for text in row if text]
+
+
+def find_texts(ask: _Ask, dataset: Dataset, marker: str) -> list[FoundText]:
+    """See `TextFinder`."""
+    table, _ = _ask_about(ask, dataset, _TEXT_COLUMNS)
+    words = f"regexp_matches(r::text, {_text(marker + '[[:alnum:]]*')}, 'g')"
+    source = f"ONLY {table} r WHERE strpos(r::text, {_text(marker)}) > 0"
+    rows, _ = ask(f"SELECT ({words})[1] FROM {source} LIMIT {MAX_FOUND_TEXTS}")
+    return [FoundText(f"the table {dataset.name}", text) for (text,) in rows]
+
+
+def find_hidden_writer(ask: _Ask, dataset: Dataset) -> str:
+    """See `TableReader`."""
+    return _ask_about(ask, dataset, _HIDDEN_WRITER)[0]
+
+
+def _ask_about(ask: _Ask, dataset: Dataset, selection: str) -> Sequence[str]:
+    _, schema, name = dataset.path
+    ask(_SESSION)
+    rows, _ = ask(selection + _NAMED.format(schema=_text(schema), table=_text(name)))
+    if not rows:
+        raise MissingDatasetError
+    return rows[0]
+
+
 def _read_rows(ask: _Ask, table: _Table, sample: Sample) -> Contents:
     source = f"FROM ONLY {table.sql_name} t"
     order = f"ORDER BY {table.key_columns}" if table.key_columns else ""
@@ -87,6 +147,7 @@ def _read_rows(ask: _Ask, table: _Table, sample: Sample) -> Contents:
         is_volatile=table.is_unlogged,
         survives_clean_stop=True,
         lifetime=table.last_reset,
+        identity=table.file_number,
         other_writer="another session" if table.has_other_sessions else "",
     )
 

@@ -21,13 +21,14 @@ from straybit.stores.capabilities import BackupStressor, Flusher, LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.listeners import Listener
 from straybit.stores.own_data.contents import (
-    DatasetReader,
+    FoundText,
     MissingDatasetError,
     Parts,
     Sample,
+    TableReader,
 )
 from straybit.stores.postgres import patroni
-from straybit.stores.postgres.contents import read_table
+from straybit.stores.postgres.contents import find_hidden_writer, find_texts, read_table, read_texts
 from straybit.stores.postgres.survey import PostgresSurveyor
 from straybit.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.stores.sql import NoTableError, SqlResult
@@ -162,7 +163,7 @@ class PostgresDriver(
     LogDriver,
     Flusher,
     BackupStressor,
-    DatasetReader,
+    TableReader,
 ):
     """A standby answers reads, and refuses writes."""
 
@@ -245,14 +246,33 @@ class PostgresDriver(
             raise FollowerError
 
     def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
-        """See DatasetReader. The session moves to the table's database."""
-        if (database := dataset.path[0]) != self.settings.database:
-            self._disconnect()
-            self.settings = msgspec.structs.replace(self.settings, database=database)
+        """See DatasetReader."""
+        self._move_to(dataset)
         try:
             return read_table(self.ask, dataset, sample)
         except _NoDatabaseError:
             raise MissingDatasetError from None
+
+    def read_texts(self, dataset: Dataset) -> list[str]:
+        """See TableReader."""
+        self._move_to(dataset)
+        return read_texts(self.ask, dataset)
+
+    def find_texts(self, dataset: Dataset, marker: str) -> list[FoundText]:
+        """See TextFinder."""
+        self._move_to(dataset)
+        return find_texts(self.ask, dataset, marker)
+
+    def find_hidden_writer(self, dataset: Dataset) -> str:
+        """See TableReader."""
+        self._move_to(dataset)
+        return find_hidden_writer(self.ask, dataset)
+
+    def _move_to(self, dataset: Dataset) -> None:
+        """Let the session use a table's database."""
+        if (database := dataset.path[0]) != self.settings.database:
+            self._disconnect()
+            self.settings = msgspec.structs.replace(self.settings, database=database)
 
     def surveyor(self) -> PostgresSurveyor:
         """See Driver."""

@@ -13,8 +13,10 @@ import redis
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.own_data.contents import (
     EXPIRING,
+    MAX_FOUND_TEXTS,
     UNSHARDED,
     Contents,
+    FoundText,
     Item,
     Parts,
     Sample,
@@ -26,6 +28,7 @@ MAX_STRING_BYTES = 4096
 MAX_ELEMENTS = 100
 """Of a longer value, only the length and the beginning count. A hash or a set has no beginning."""
 PIPELINE_KEYS = 250
+MAX_SEARCHED_KEYS = 20_000
 
 _Command = tuple[object, ...]
 _NO_TTL, _NO_KEY = -1, -2
@@ -49,6 +52,15 @@ _TYPES = {
     b"hash": _Type("HLEN", "HGETALL", unordered_by=2),
     b"set": _Type("SCARD", "SMEMBERS", unordered_by=1),
 }
+_SEARCHES: dict[bytes, _Command] = {
+    b"string": ("GETRANGE", 0, 100_000),
+    b"list": ("LRANGE", 0, MAX_FOUND_TEXTS),
+    b"zset": ("ZRANGE", 0, MAX_FOUND_TEXTS),
+    b"stream": ("XREVRANGE", "+", "-", "COUNT", MAX_FOUND_TEXTS),
+    b"hash": ("HSCAN", 0, "COUNT", MAX_FOUND_TEXTS),
+    b"set": ("SSCAN", 0, "COUNT", MAX_FOUND_TEXTS),
+}
+_VARYING = re.compile(r"[\da-f]{8}-[\da-f-]{27}|[^\W_]*\d[^\W_]*")
 _OF_A_MODULE = _Type("EXISTS", "EXISTS")
 
 
@@ -78,15 +90,7 @@ class DatabaseReader:
 
     def read(self, dataset: Dataset, sample: Sample) -> Parts:
         """Read the keys that the first scan has found, and in a small database also new ones."""
-        with suppress(redis.ResponseError):  # from 7.2, reads need not count for eviction
-            self._ask("CLIENT", "NO-TOUCH", "ON")
-        info = dict(re.findall(r"(?m)^(\w+):(.*)\r", str(self._ask("INFO"), errors="replace")))
-        part = UNSHARDED
-        if info.get("cluster_enabled") == "1":
-            self._ask("READONLY")
-            part = _slots_of_shard(self._ask("CLUSTER", "NODES").decode())
-        self._ask("SELECT", dataset.name.removeprefix("db"))
-
+        info, part = self._select(dataset)
         found = list(itertools.islice(self._scan(), sample.max_items))
         is_sample = len(found) == sample.max_items
         chosen = sample.keys.setdefault(part, found)
@@ -96,6 +100,31 @@ class DatabaseReader:
             items |= self._read_keys(keys[start : start + PIPELINE_KEYS])
         writer = _find_expiry(info, dataset.name)
         return {part: Contents(items=items, is_sample=is_sample, other_writer=writer)}
+
+    def _select(self, dataset: Dataset) -> tuple[dict[str, str], str]:
+        """Return the server's INFO, and the name of its part."""
+        with suppress(redis.ResponseError):  # from 7.2, reads need not count for eviction
+            self._ask("CLIENT", "NO-TOUCH", "ON")
+        info = dict(re.findall(r"(?m)^(\w+):(.*)\r", str(self._ask("INFO"), errors="replace")))
+        part = UNSHARDED
+        if info.get("cluster_enabled") == "1":
+            self._ask("READONLY")
+            part = _slots_of_shard(self._ask("CLUSTER", "NODES").decode())
+        self._ask("SELECT", dataset.name.removeprefix("db"))
+        return info, part
+
+    def find_texts(self, dataset: Dataset, marker: str) -> Iterator[FoundText]:
+        """See `TextFinder`. Keys that differ only in numbers and ids are one place."""
+        self._select(dataset)
+        keys = list(itertools.islice(self._scan(), MAX_SEARCHED_KEYS))
+        for start in range(0, len(keys), PIPELINE_KEYS):
+            batch = keys[start : start + PIPELINE_KEYS]
+            types = self._ask_all([("TYPE", key) for key in batch])
+            values = self._ask_all(list(map(_search_of, batch, types)))
+            for key, value in zip(batch, values, strict=True):
+                name = _VARYING.sub("*", key.decode(errors="replace"))
+                for text in re.findall(rf"{marker}\w*", repr((key, value))):
+                    yield FoundText(f"the key {name}", text)
 
     def _scan(self) -> Iterator[bytes]:
         cursor = None
@@ -118,6 +147,11 @@ class DatabaseReader:
         for key, length, value in zip(lasting, lengths, self._ask_all(reads), strict=True):
             items[key] = Item(digest_of(repr((length, _canonical(value, types[key]))).encode()))
         return items
+
+
+def _search_of(key: bytes, type_name: bytes) -> _Command:
+    command, *arguments = _SEARCHES.get(type_name, ("EXISTS",))
+    return command, key, *arguments
 
 
 def _read_of(key: bytes, type_: _Type, length: object) -> _Command:

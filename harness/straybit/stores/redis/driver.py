@@ -26,9 +26,10 @@ from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import BATCH, KeyDriver, batches_of
 from straybit.stores.listeners import Listener
 from straybit.stores.own_data.contents import (
-    DatasetReader,
+    FoundText,
     Parts,
     Sample,
+    TextFinder,
 )
 from straybit.stores.redis.contents import DatabaseReader
 from straybit.stores.redis.survey import RedisSurveyor
@@ -79,7 +80,7 @@ class _SocketConnection(redis.Connection):
 
 
 class RedisDriver(
-    KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSaver, BackupStressor, DatasetReader
+    KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSaver, BackupStressor, TextFinder
 ):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and is sent no writes.
 
@@ -335,6 +336,11 @@ class RedisDriver(
                 return DatabaseReader(connection).read(dataset, sample)
             except NoPermissionError:
                 raise LoginError("the user may not read all keys") from None
+
+    def find_texts(self, dataset: Dataset, marker: str) -> list[FoundText]:
+        """See TextFinder."""
+        with self._request() as connection:
+            return list(DatabaseReader(connection).find_texts(dataset, marker))
 
     def surveyor(self) -> RedisSurveyor:
         """See Driver."""

@@ -4,11 +4,13 @@ This package is a stack. Each part imports only from the rows below its own:
 
     target, cluster         the entry points: start a system, and build the fixture `cluster`
     backups                 run the commands of a backup and a restore, in a copy
-    maintenance, drafting   upgrades and changes of members; `straybit init --file`
+    maintenance, drafting   upgrades, reboots and changes of members; `straybit init --file`
     session                 put the proxies in for one run, and leave the application as it was
     launch                  start the application or a copy
     copying                 read the original, and make a copy of it
     system                  the backend and the system that trials see
+    writes                  follow an id through the application, and say where it was lost
+    own_data                compare the application's files and SQLite, and read its statements
     evidence, callers       read logs, states and messages; watch the application
     store_drivers           connect the driver of each known store to its containers
     disks                   save, copy and restore volumes

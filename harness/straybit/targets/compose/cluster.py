@@ -60,6 +60,7 @@ def compose_site(system: ComposeSystem) -> Site:
         balancer_links=lambda: by_forwarder(host.upload_links, host.names()),
         stores=lambda: system.data.stores,
         admit=system.data.admit,
+        learn_application=host.writes.learn,
         retire_topics=system.data.retire_topics,
         keep_data=partial(_keep_data, system),
         check_replacements=ReplacementCheck(system),
@@ -126,6 +127,9 @@ class _Volumes(Disks):
         not_in_volume = disks.missing_copy(*names) or disks.missing_volume(*names)
         return not_in_volume or disks.missing_permission()
 
+    def why_unwritten(self, service: str) -> str:
+        return self.system.backend.writes.why_unwritten(service)
+
     @property
     def needs_restore(self) -> bool:
         return self.system.disks.is_damaged
@@ -145,10 +149,13 @@ class _ContainerCommands(NodeCommands):
     )
 
     def run(self, node: str, command: str | Sequence[str], timeout_s: float) -> str:
-        container = self._only_container(node, "cluster.exec")
+        services = self.host.services
+        container = (
+            node if services.is_visitor(node) else self._only_container(node, "cluster.exec")
+        )
         text = command if isinstance(command, str) else list(map(str, command))
         gate.learn_shell_command(text if isinstance(text, str) else shlex.join(text))
-        return self.host.services.shells.run(container, UserCommand("exec", text, timeout_s))
+        return services.run(container, UserCommand("exec", text, timeout_s))
 
     def address(self, node: str, port: int) -> tuple[str, int]:
         container = self._only_container(node, "cluster.address")

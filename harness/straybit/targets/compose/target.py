@@ -25,6 +25,7 @@ from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying import reach
+from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.description import Description
@@ -117,12 +118,13 @@ def start_compose(
                 system.learn()
                 return system
 
-            with _own_data(host, session.disks) as removal:
+            with ExitStack() as variables, _own_data(host, session.disks) as removal:
                 session.services.list_processes()  # some stores get longer to start
                 try_description(host, skips_blanks=skips_blanks)
                 for store in host.driven:
                     store.is_temporary = session.disks.are_temporary
                     removal.callback(_remove_keys, host, store, session.disks)
+                variables.enter_context(prepared(session.services, description.commands["prepare"]))
                 system = session.repeat_if_excused(learn)
                 session.services.list_processes()
                 if target.traffic is None:

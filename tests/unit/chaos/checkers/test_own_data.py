@@ -3,12 +3,21 @@
 import pytest
 
 from straybit.chaos.checkers.culprits import stores_behind
+from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.checkers.data.own import OwnDataFindings
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.own_data import judge_own_data
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.operations import StoreLayout
-from straybit.chaos.history.own_data import DatasetChange, OwnDataCheck
+from straybit.chaos.history.own_data import (
+    ApplicationActivity,
+    DatasetChange,
+    FileCheck,
+    OwnDataCheck,
+    Place,
+    Wipe,
+)
 from straybit.chaos.history.records import MachineLoad
 from straybit.chaos.history.survey import Dataset
 from straybit.lost_time import LostTime
@@ -54,3 +63,52 @@ def test_an_unreadable_table_is_blamed_on_its_store():
     change = DatasetChange(dataset=Dataset("table", "orders"), errors={"a": "invalid page"})
     findings = TrialFindings(findings_with(change).history)
     assert stores_behind(findings, [Risk.NO_RECOVERY]) == ["db"]
+
+
+STARTED = ApplicationActivity(started=("web",))
+BLIND = ApplicationActivity(started=("web",), why_unread="it cannot read TLS")
+DROP = Wipe("web", "DROP TABLE notes")
+
+
+@pytest.mark.parametrize(
+    ("facts", "application", "verdict"),
+    [
+        ({"wipe": DROP, "is_explained": True}, STARTED, "harm"),
+        ({"wipe": DROP, "is_explained": True, "size_after": 5}, STARTED, "doubt"),
+        ({"only_grew": True, "size_after": 5}, BLIND, "harm"),
+        ({"only_grew": True, "same_values": 1, "size_after": 1}, BLIND, "harm"),
+        ({"discarded_with": Place.LAYER, "same_values": 5, "missing": 0}, BLIND, "harm"),
+        ({"wipe": DROP, "is_explained": True, "same_values": 1, "size_after": 1}, STARTED, "harm"),
+        ({"is_explained": True}, STARTED, None),
+        ({}, STARTED, "harm"),
+        ({"other_writer": "a foreign key"}, STARTED, "doubt"),
+        ({}, BLIND, "doubt"),
+        ({"was_replaced": True}, BLIND, "harm"),
+        ({"only_grew": True}, BLIND, "harm"),
+        ({"was_replaced": True, "is_explained": True}, ApplicationActivity(), None),
+    ],
+)
+def test_rows_that_are_missing_beside_an_application(facts, application, verdict):
+    """All five are gone, unless the facts say otherwise."""
+    loss = {"size": 5, "sampled": 5, "missing": 5, "shrunk_by": 5, "size_after": 0}
+    change = DatasetChange(dataset=Dataset("table", "notes"), **loss | facts)
+    check = OwnDataCheck(
+        store="db", item="row", changes=(change,), has_restarted=True, application=application
+    )
+    harms = judge_own_data(check, outage_history())
+    assert next(("doubt" if harm.excuse else "harm" for harm in harms), None) == verdict
+
+
+@pytest.mark.parametrize(
+    ("files", "is_empty"),
+    [
+        (FileCheck(at_rest=9), True),
+        (FileCheck(at_rest=9, in_mounts=1), False),
+        (FileCheck(why_unread="web is not running"), False),
+    ],
+)
+def test_an_application_without_rows_and_mounted_files_has_no_data(files, is_empty):
+    """A layer always has some files."""
+    history = outage_history()
+    history.own_data = (OwnDataCheck(store="web", item="file", service="web", files=files),)
+    assert record_data(history, zero=0).has_no_data == is_empty

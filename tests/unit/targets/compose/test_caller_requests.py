@@ -1,10 +1,17 @@
 """What the traffic of a service says about whether it works."""
 
+import itertools
+
 import pytest
 
 from straybit.engine.capture.messages import TrafficReader
+from straybit.targets.compose.callers.coverage import describe_unchecked
+from straybit.targets.compose.callers.proof import START_S, RequestProof, trace_of
 from straybit.targets.compose.callers.requests import RequestLog
-from straybit.targets.compose.description.callers import CallerSettings, find_mistakes
+from straybit.targets.compose.description.callers import CallerSettings, Page, find_mistakes
+from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.description.links import ComposeLink
+from straybit.targets.compose.description.stores import parse_store
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -70,7 +77,7 @@ def test_an_earlier_success_does_not_count():
 @pytest.mark.parametrize(
     ("settings", "words"),
     [
-        (CallerSettings(get="80/"), "needs the `requests`"),
+        (CallerSettings({"db": ()}), "needs the `requests`"),
         (CallerSettings({"db": ("read",)}, get="/health"), "needs a port"),
         (CallerSettings({"dbs": ("read",)}), "`stores` has no 'dbs'"),
         (CallerSettings({"db": ("reads",)}), "unknown kind 'reads'"),
@@ -80,3 +87,86 @@ def test_a_caller_that_could_not_be_checked_is_a_mistake(settings, words):
     """It would pass without any evidence."""
     (mistake,) = find_mistakes({"web": settings}, ["db"])
     assert words in str(mistake)
+
+
+@pytest.mark.parametrize(
+    ("text", "page"),
+    [
+        ("8000", Page(8000)),
+        (":8000/a?b=c", Page(8000, "/a?b=c")),
+        ("http://localhost:8080/über uns", Page(8080, "/%C3%BCber%20uns")),
+        ("https://Shop.test", Page(443, "/", "shop.test")),
+        ("8000/check?url=http://db/x", Page(8000, "/check?url=http://db/x")),
+        ("shop.test:8443/#top", Page(8443, "/", "shop.test")),
+    ],
+)
+def test_a_page_may_be_written_as_in_a_browser(text, page):
+    """Its own text means the same page."""
+    assert Page.parse(text) == page == Page.parse(str(page))
+
+
+class Service:
+    """The traffic of a service that has started at the time 0."""
+
+    def __init__(self):
+        self.log, self.proof = RequestLog(), RequestProof()
+        self._reader, self._numbers = TrafficReader(), itertools.count(1)
+
+    def ask(self, at, text, *, connection=None):
+        """Without a `connection`, it opens one for this request."""
+        steps = [command(text), down(b":1\r\n"), *([CLOSED] if connection is None else [])]
+        number = connection or 100 + next(self._numbers)
+        for step in steps:
+            event = TrafficEvent(
+                seq=next(self._numbers), t=at, proxy="web:db", connection=number, **step
+            )
+            self.log.add(self._reader.read([event]), now=at + 0.5)
+
+    def kinds(self, *, since, started=0.0):
+        counts = self.proof.select(self.log, "web", started=started)
+        return self.log.working_kinds("web", ["db"], since=since, counts=counts) - {"any"}
+
+
+def test_the_connection_of_a_healthcheck_proves_nothing():
+    """The same request counts on a connection that goes on. What only one run had is not traced."""
+    service = Service()
+    for at in (10, 11, 12):
+        service.ask(at, f"GET probe:{at}")
+    service.ask(11.1, "INCR visits")
+    periods = [(at, at + 0.5) for at in (10, 11, 12)]
+    service.proof.of_healthcheck = trace_of(service.log, "web", periods)
+
+    service.ask(20, "GET probe:20")
+    assert service.kinds(since=15) == set()
+    service.ask(21, "INCR visits")
+    assert service.kinds(since=15) == {"write"}
+    for at in (22, 23):
+        service.ask(at, "GET probe:7", connection=1)
+    assert service.kinds(since=15) == {"read", "write"}
+
+
+def test_the_requests_of_a_start_prove_nothing():
+    """After a later start, a request counts at once if it is one of the usual ones."""
+    service = Service()
+    service.ask(1, "GET settings")
+    assert service.kinds(since=0) == set()
+    service.ask(START_S, "GET order:1")
+    assert service.kinds(since=0) == {"read"}
+
+    service.ask(31, "GET settings")
+    assert service.kinds(since=30, started=30) == set()
+    service.ask(32, "GET order:2")
+    assert service.kinds(since=30, started=30) == {"read"}
+
+
+def test_each_use_of_a_store_is_checked_or_named():
+    """A link to a proxy is a use of its store."""
+    stores = {
+        "db": parse_store("db", {"kind": "postgres", "nodes": ["db"], "proxies": {"pool": 1}}),
+        "cache": parse_store("cache", {"kind": "redis", "nodes": ["cache"]}),
+    }
+    callers = {"web": CallerSettings({"cache": ("read",)}), "cron": CallerSettings()}
+    links = [ComposeLink("web", "pool", 1), ComposeLink("web", "cache", 2)]
+    description = Description(stores=stores, callers=callers)
+    lines = describe_unchecked(description, ["web", "cron", "mail"], links, only_running=["cron"])
+    assert [line.partition(":")[0] for line in lines] == ["cron", "web with db", "mail"]

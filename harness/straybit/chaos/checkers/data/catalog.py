@@ -27,15 +27,20 @@ DATA_CHECKERS: tuple[type[DataFindings], ...] = (
 )
 
 
-def check_workloads(history: TrialHistory) -> list[DataFindings]:
-    """Return the findings of each workload that ran."""
+def check_data(history: TrialHistory) -> list[DataFindings]:
+    """Return the findings of each workload that ran, and those about the user's own data."""
     findings = (checker(history) for checker in DATA_CHECKERS)
-    return [data for data in findings if data.layouts]
+    return [data for data in findings if data.has_checked]
+
+
+def check_workloads(history: TrialHistory) -> list[DataFindings]:
+    """Return only those that are about a store with a workload."""
+    return [data for data in check_data(history) if data.layouts]
 
 
 def describe_data(history: TrialHistory) -> str:
     """Say what was checked, such as `212 acknowledged writes are intact, read through 3 nodes`."""
-    if not (workloads := check_workloads(history)):
+    if not (workloads := check_data(history)):
         return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
     problems: list[str] = []
     remarks: list[str] = []
@@ -58,7 +63,7 @@ def record_data(
     context = ReportContext(
         zero=zero, outcome=outcome, counted=set() if counted is None else counted
     )
-    workloads = check_workloads(history)
+    workloads = check_data(history)
     check = DataCheck(
         summary=describe_data(history),
         own_data=describe_unchecked(history),

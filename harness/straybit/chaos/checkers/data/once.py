@@ -7,6 +7,7 @@ from functools import cached_property
 
 import msgspec
 
+from straybit.chaos.checkers.application_writes import AROUND_BACKUP, describe_harm, describe_late
 from straybit.chaos.checkers.availability import has_every_write_failed
 from straybit.chaos.checkers.damage import is_receiver
 from straybit.chaos.checkers.data.lanes import draw_lanes
@@ -65,12 +66,20 @@ class WriteOnceFindings(DataFindings):
         """See DataFindings."""
         return self._describe_problems(one for one in self.ledgers if one.has_wrong_data)
 
+    @property
+    def harm_through_application(self) -> list[str]:
+        """A line for each pair of commands with any."""
+        stores = zip(self.layouts, self.ledgers, strict=True)
+        return self._describe_problems(one for layout, one in stores if layout.is_application)
+
     def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
         """See DataFindings."""
         for layout, ledger in zip(self.layouts, self.ledgers, strict=True):
             for write in ledger.lost:
                 is_old = write.completed < layout.first_event
                 yield layout, Risk.LOST_OLD_DATA if is_old else Risk.LOST_WRITES
+            if ledger.late:
+                yield layout, Risk.LATE_RECOVERY
             if ledger.split:
                 yield layout, Risk.LOST_WRITES
             if ledger.changed:
@@ -87,21 +96,33 @@ class WriteOnceFindings(DataFindings):
     @property
     def unread(self) -> list[Problem]:
         """See DataFindings."""
-        fault_at = fault_began_at(self.history)
         return [
             unread_in(self.history, ledger.store, line)
             for ledger in self.ledgers
             if not ledger.has_wrong_data
-            for line in describe_problems(ledger, fault_at)
+            for line in self._lines_of(ledger)
         ]
 
+    @property
+    def late(self) -> list[str]:
+        """See DataFindings."""
+        lines = map(describe_late, self._logs, self.ledgers)
+        stores = zip(self.ledgers, lines, strict=True)
+        return [about_store(self.history, ledger.store, line) for ledger, line in stores if line]
+
     def _describe_problems(self, ledgers: Iterable[LedgerFindings]) -> list[str]:
-        fault_at = fault_began_at(self.history)
         return [
             about_store(self.history, ledger.store, line)
             for ledger in ledgers
-            for line in describe_problems(ledger, fault_at)
+            for line in self._lines_of(ledger)
         ]
+
+    def _lines_of(self, ledger: LedgerFindings) -> Iterable[str]:
+        fault_at = fault_began_at(self.history)
+        log = next(log for log in self._logs if log.layout.name == ledger.store)
+        if log.layout.is_application:
+            return describe_harm(log, ledger, fault_at)
+        return describe_problems(ledger, fault_at)
 
     def find_unreadable(self) -> Iterator[Problem]:
         """See DataFindings."""
@@ -141,7 +162,7 @@ class WriteOnceFindings(DataFindings):
         duplicates = list(filter(None, map(describe_duplicates, self._logs)))
         if not any(ledger.acknowledged for ledger in ledgers):
             return [], ["no data was checked: nothing was read back", *duplicates]
-        problems = self._describe_problems(ledgers)
+        problems = [*self._describe_problems(ledgers), *self.late]
         remarks = [] if problems else list(self._describe_intact(ledgers))
         return problems, [*remarks, *self._describe_limits(ledgers), *duplicates]
 
@@ -152,6 +173,9 @@ class WriteOnceFindings(DataFindings):
         nodes = sorted({node for ledger in ledgers for node in ledger.read_through})
         through = nodes[0] if len(nodes) == 1 else f"{len(nodes)} nodes"
         yield f"{count:,} acknowledged {subject} intact, read through {through}"
+        names = {layout.name for layout in self.layouts if layout.is_application}
+        for ledger in (one for one in ledgers if one.store in names and len(ledgers) > 1):
+            yield f"{len(ledger.intact):,} of them went through {ledger.store}"
         if shards := [node for layout in self.layouts for node in shards_of(layout)]:
             yield f"not checked as replicas: {', '.join(shards)}"
 
@@ -186,6 +210,8 @@ class WriteOnceFindings(DataFindings):
                 gaps["a full load"] = layout.why_light
             for node, error in ledger.unreadable.items():
                 gaps[f"reads through {node}"] = error
+            if layout.excused_until:
+                gaps[f"the writes through {layout.name} around a backup"] = AROUND_BACKUP
             if ledger.expired:
                 gaps["older writes"] = EXPIRED
         return gaps

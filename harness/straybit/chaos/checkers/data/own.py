@@ -8,6 +8,13 @@ from functools import cached_property
 
 import msgspec
 
+from straybit.chaos.checkers.data.own_files import (
+    NO_DATA_YET,
+    count_compared,
+    describe_files,
+    describe_warnings,
+    lacks_data,
+)
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext, Risk
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.checkers.own_data import DatasetHarm, judge_own_data
@@ -35,6 +42,11 @@ class OwnDataFindings(DataFindings):
         checked = {check.store for check in history.own_data}
         return [one for one in history.usual_layouts if one.name in checked]
 
+    @property
+    def has_checked(self) -> bool:
+        """See DataFindings."""
+        return bool(self.layouts) or any(check.service for check in self.history.own_data)
+
     @cached_property
     def _all(self) -> list[DatasetHarm]:
         history = self.history
@@ -47,7 +59,11 @@ class OwnDataFindings(DataFindings):
 
     def _lines(self, *risks: Risk) -> list[str]:
         harms = [harm for harm in self.proven if harm.risk in risks]
-        lines = [about_store(self.history, harm.store, str(harm)) for harm in harms[:MAX_LINES]]
+        stores = {layout.name for layout in self.layouts}
+        lines = [
+            about_store(self.history, harm.store, str(harm)) if harm.store in stores else str(harm)
+            for harm in harms[:MAX_LINES]
+        ]
         if len(harms) > MAX_LINES:
             lines.append(f"there is harm in {len(harms) - MAX_LINES} more")
         return lines
@@ -74,6 +90,10 @@ class OwnDataFindings(DataFindings):
                 if harm.store == layout.name and harm.risk is not Risk.NO_RECOVERY:
                     yield layout, harm.risk
 
+    def find_risks(self) -> list[Risk]:
+        """See DataFindings. The files of a service are in no store."""
+        return [harm.risk for harm in self.proven if harm.risk is not Risk.NO_RECOVERY]
+
     def find_unreadable(self) -> list[Problem]:
         """See DataFindings. The workload reports a node that cannot be read at all."""
         return []
@@ -89,8 +109,10 @@ class OwnDataFindings(DataFindings):
         return self.harm
 
     def describe(self) -> tuple[list[str], list[str]]:
-        """See DataFindings. The notes of `add_to` say what was checked."""
-        return [*self.harm, *sentences(self.unread)], []
+        """See DataFindings. The notes of `add_to` say how much was checked."""
+        problems = [*self.harm, *sentences(self.unread)]
+        is_alone = not (problems or self.history.workloads)
+        return problems, ["no loss of your own data was found"] if is_alone else []
 
     def find_gaps(self) -> dict[str, str]:
         """See DataFindings. A storm shows the notes of `add_to`, too."""
@@ -101,16 +123,27 @@ class OwnDataFindings(DataFindings):
 
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
         """See DataFindings."""
-        amounts = {one.store: _describe_amount(one) for one in self.history.own_data}
-        doubts = (*self._describe_doubts(), *self._describe_unread())
-        return msgspec.structs.replace(check, own_amounts=amounts, own_doubts=doubts)
+        checks = self.history.own_data
+        amounts = {one.store: describe_files(one) or _describe_amount(one) for one in checks}
+        doubts = [*self._describe_doubts(), *self._describe_unread()]
+        doubts += [line for one in checks for line in describe_warnings(one)]
+        has_read_stores = all(survey.name in amounts for survey in self.history.surveys)
+        is_empty = has_read_stores and lacks_data(checks) and not self.proven
+        return msgspec.structs.replace(
+            check,
+            own_amounts=amounts,
+            own_doubts=(*doubts, *[NO_DATA_YET] * is_empty),
+            own_intact=count_compared(checks),
+            has_no_data=is_empty,
+        )
 
     def _describe_doubts(self) -> Iterator[str]:
         """These have no counts, so that a run prints each once."""
         datasets = defaultdict(list)
+        owners = {check.store: check.owner for check in self.history.own_data}
         for harm in self._all:
             if harm.excuse:
-                datasets[harm.store, _UNPROVEN[harm.risk], harm.excuse].append(harm.dataset)
+                datasets[owners[harm.store], _UNPROVEN[harm.risk], harm.excuse].append(harm.dataset)
         for (store, event, excuse), own in datasets.items():
             yield (
                 f"in {store}, data of {name_datasets(own)} {event}. "
@@ -121,7 +154,13 @@ class OwnDataFindings(DataFindings):
         for check in self.history.own_data:
             if unread := [change for change in check.changes if change.why_unread]:
                 names = name_datasets([change.dataset for change in unread])
-                yield f"in {check.store}, straybit could not check {names} ({unread[0].why_unread})"
+                yield f"in {check.owner}, straybit could not check {names} ({unread[0].why_unread})"
+            for change in check.changes:
+                if (wipe := change.wipe) and not change.size:
+                    yield (
+                        f"at its start, {wipe.service} sends `{wipe.statement}`. "
+                        f"That lost nothing, since {name_datasets([change.dataset])} was empty"
+                    )
 
 
 _UNPROVEN = {
@@ -154,8 +193,9 @@ def _describe_amount(check: OwnDataCheck) -> str:
         amounts.append(f"counted {count_of(counted, check.item)}")
     names = name_datasets([change.dataset for change in changes])
     total = " and ".join(amounts) + (" in all," if len(changes) > 1 else "")
-    line = f"in {check.store}, the last trial {total} of {names}"
-    if nodes := sorted({node for change in changes for node in change.nodes}):
+    line = f"in {check.owner}, the last trial {total} of {names}"
+    nodes = sorted({node for change in changes for node in change.nodes})
+    if nodes and not check.service:
         line += f", on {', '.join(nodes)}"
     return "; ".join([line, *check.omissions])
 
@@ -164,7 +204,8 @@ def describe_unchecked(history: TrialHistory) -> str:
     """A store may keep the workload's table, and lose one with other settings."""
     is_model = history.traits.is_shared
     checked = {check.store for check in history.own_data}
-    stores = [one for one in history.usual_layouts if one.name not in checked]
+    layouts = (one for one in history.usual_layouts if not one.is_application)
+    stores = [one for one in layouts if one.name not in checked]
     unwatched = [one.name for one in stores if set(one.readers).isdisjoint(history.compared)]
     if is_model or not unwatched:
         return ""

@@ -101,6 +101,11 @@ class DataFindings(ABC):
         """The stores on which the workload ran."""
 
     @property
+    def has_checked(self) -> bool:
+        """Whether the history has any of its data."""
+        return bool(self.layouts)
+
+    @property
     @abstractmethod
     def harm(self) -> Sequence[str]:
         """A line for each way in which acknowledged data is missing, changed or undone."""
@@ -134,6 +139,11 @@ class DataFindings(ABC):
     @abstractmethod
     def unread(self) -> Sequence[Problem]:
         """The data that no node could show."""
+
+    @property
+    def late(self) -> Sequence[str]:
+        """A line for the work that is neither lost nor finished."""
+        return ()
 
     @abstractmethod
     def find_unreadable(self) -> Iterable[Problem]:

@@ -11,6 +11,7 @@ from typing import Protocol
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.survey import StoreSurvey
+from straybit.chaos.workload.connections.backlog import Backlog
 from straybit.chaos.workload.connections.broker import Topics
 from straybit.chaos.workload.connections.connection import Connection, Kind
 from straybit.chaos.workload.connections.load import Load
@@ -114,6 +115,8 @@ class Store:
     """That log, if straybit can outrun it."""
     load: Load | None = None
     """How hard it is written, beyond a few writes a second through each node."""
+    backlog: Backlog | None = None
+    """Only if its one node stands for a whole application, which may use any other store."""
     probed_kinds: Collection[Kind] = ()
     """The kinds that the system's own probes of health send through every node."""
     doubtful_kinds: Collection[Kind] = ()

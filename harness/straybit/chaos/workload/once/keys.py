@@ -55,6 +55,7 @@ class UniqueKeys(UniqueValues):
             reads_own_copies=path.read is Kind.SCAN,
             first_event=next_event(),
             replicates_one_log=store.replicates_one_log,
+            is_application=store.backlog is not None,
         )
         self.readers = path.readers
         """The nodes whose data is awaited before the fault."""
@@ -155,6 +156,8 @@ class UniqueKeys(UniqueValues):
             if is_steady:
                 self.steady += keys
         self.acknowledged_by[node] = next_event()
+        if self.store.backlog is not None:
+            self.store.backlog.add(self.clock.now())
         self.accepting.add(node)
 
     def _note_failure(self, node: str, keys: Collection[str], error: Exception) -> None:

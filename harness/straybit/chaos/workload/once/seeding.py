@@ -13,13 +13,19 @@ from straybit.chaos.workload.values import value_of
 
 SEED_WRITES = 6
 """How many acknowledged writes exist before each fault."""
+SEED_JOBS = 2
+"""The same if each takes a worker some time."""
 TELLING_LOSSES = 3
 """A node that has lost all of this many writes does not store them at all."""
 
 
 def seed(keys: UniqueKeys, timeout_s: float) -> None:
     """Store some data, and note which nodes show it. Raises NotReadyError."""
-    if problem := keys.write_until(lambda: len(keys.acknowledged) >= SEED_WRITES, timeout_s):
+    count = SEED_WRITES
+    if (backlog := keys.store.backlog) and backlog.delay_s:
+        count = SEED_JOBS
+        timeout_s += backlog.time_for(count)
+    if problem := keys.write_until(lambda: len(keys.acknowledged) >= count, timeout_s):
         raise NotReadyError(problem)
     holdings = keys.read_until(lambda holdings: not _why_unready(keys, holdings), timeout_s)
     complete = {node for node, reading in holdings.items() if reading.is_complete}
@@ -67,7 +73,8 @@ def adopt_oldest_writes(keys: UniqueKeys) -> None:
     If a reset or an earlier fault has erased any, the new writes take their place.
     """
     path = keys.path
-    if path.reads_singly or keys.readers != path.readers:
+    is_costly = path.reads_singly and not keys.layout.is_application  # which keeps only a few
+    if is_costly or keys.readers != path.readers:
         return
     keys.older = [write.key for write in path.oldest_writes]
     since = next_event()

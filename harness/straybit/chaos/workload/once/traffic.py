@@ -77,7 +77,8 @@ class SteadyKeys:
     def _begin_writes(self, now: float) -> None:
         if self._is_cheap or self._conditions.has_fault():
             self._last_fault_at = now
-        if not self._may_write():
+        backlog = self._keys.store.backlog
+        if not self._may_write() or (backlog and not backlog.is_done(now)):
             return
         hangs_if_begun_by = min(self._last_fault_at, now - self._slow_s)
         for node, lane in self._writers.items():
@@ -88,7 +89,11 @@ class SteadyKeys:
     def _read_recent(self, node: str) -> None:
         keys = self._keys
         only = None
-        if keys.path.reads_singly:
+        if (backlog := keys.store.backlog) and backlog.delay_s:
+            due_at = keys.clock.now() - backlog.patience_s
+            writes = keys.so_far().promised.values()
+            only = [write.key for write in writes if write.ended < due_at][-RECENT_KEYS:]
+        elif keys.path.reads_singly:
             only = keys.acknowledged[-RECENT_KEYS:]
         elif keys.store.load is not None:
             latest = [*keys.steady[-RECENT_UNDER_LOAD:], *keys.acknowledged[-RECENT_UNDER_LOAD:]]

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
 from functools import partial
 from typing import Self
 
@@ -16,9 +18,11 @@ from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, fin
 from straybit.chaos.history.operations import Operation, TrialStage
 from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload import hurry
 from straybit.chaos.workload.capabilities import Rusher, SpotChecker, TrafficProbe
 from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, describe_unmet
+from straybit.chaos.workload.once.application import BacklogAudit
 from straybit.chaos.workload.once.backups import BackupFollower, BackupWitness
 from straybit.chaos.workload.once.bursts import Bursts
 from straybit.chaos.workload.once.fence import has_caught_up
@@ -29,7 +33,7 @@ from straybit.chaos.workload.once.rounds import KeyRounds
 from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
 from straybit.chaos.workload.once.survivors import have_settled
 from straybit.chaos.workload.once.traffic import SteadyKeys
-from straybit.chaos.workload.pacer import Pacer, WorkloadClock
+from straybit.chaos.workload.pacer import Lane, Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import (
     MAX_WRITES,
     Audit,
@@ -61,6 +65,8 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         """The keys that some replica lacked in the latest pass of the audit."""
         self._rounds = KeyRounds(self.keys)
         self._bursts: Bursts | None = None
+        self._hurried: Lane | None = None
+        self._backlog_audit: BacklogAudit | None = None
         self._send_through: Callable[[Collection[str]], None] = lambda _: None
 
     # -- before the faults -------------------------------------------------------------------------
@@ -89,7 +95,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         """See Workload."""
         earlier = self.keys.so_far()
         ledger = check_ledger(earlier)
-        damaged = {write.key for write in (*ledger.lost, *ledger.changed)}
+        damaged = {write.key for write in (*ledger.lost, *ledger.changed, *ledger.late)}
         workload = type(self)(self.store, self.clock)
         keys = workload.keys
         keys.layout = workload.layout = msgspec.structs.replace(
@@ -118,6 +124,9 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
         if self.store.load is not None:
             self._bursts = Bursts(keys, self.store.load, conditions)
+
+        if self.layout.is_application:
+            self._hurried = pacer.lane(hurry.MAX_WRITERS)
 
         def send_through(nodes: Collection[str]) -> None:
             traffic = SteadyKeys(keys, pacer, conditions, may_write, nodes)
@@ -149,11 +158,18 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     def rushing(self) -> AbstractContextManager[None]:
         """See Rusher."""
+        if self._hurried is not None:
+            return hurry.hurrying([self.keys], self._hurried, self.clock)
         return nullcontext() if self._bursts is None else self._bursts.rushing()
 
     def write_now(self) -> None:
         """See ValueWriter."""
-        self.keys.write_through(self.layout.writers)
+        self._write_in_time(self.layout.writers)
+
+    def _write_in_time(self, nodes: Sequence[str]) -> list[Attempt]:
+        if self.store.backlog is not None:
+            self.clock.pause(self.store.backlog.excess_s(self.clock.now()))
+        return self.keys.write_through(nodes)
 
     def write_for_flip(self) -> None:
         """Like `write_now`, but let the audit read these keys even if their writes fail."""
@@ -182,8 +198,9 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
         def new_writes(nodes: Sequence[str]) -> list[Attempt]:
             nonlocal seen_until
-            if self.layout.why_stopped:
-                return self.keys.write_through(nodes)
+            backlog = self.store.backlog
+            if self.layout.why_stopped or (backlog and backlog.rate < math.inf):
+                return self._write_in_time(nodes)
             ended = [one for one in self.keys.log.operations() if one.completed > seen_until]
             failed = [one for one in StoreLog(self.layout, ended).writes if not one.is_ok]
             acknowledged = {
@@ -209,7 +226,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         """See SpotChecker. If each key takes a request, only those around the fault are read.
 
         The others are left to the last audit, or a trial would slow down with each fault.
+        So is the backlog of an application.
         """
+        if self.layout.is_application:
+            return
         keys = self.keys
         writes = keys.so_far().promised.values()
         around = [write.key for write in writes if fault_at - USUAL_LAG_S <= write.ended < since]
@@ -225,7 +245,9 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
                 yield Problem.unreadable(node, reading.error)
 
     def is_lost_everywhere(self, before: float) -> bool:
-        """See SpotChecker."""
+        """See SpotChecker. Only an audit tells a loss from a backlog."""
+        if self.layout.is_application:
+            return False
         holdings = self.keys.read_everywhere(TrialStage.INTERLUDE)
         readings = [holdings.get(node) for node in self.keys.readers]
         missing = [set(one.missing) if one and not one.error else set() for one in readings]
@@ -241,6 +263,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
     def begin_audit(self, audit: Audit) -> None:
         """See Workload."""
         self._suspects = set()
+        if (backlog := self.store.backlog) is not None:
+            self._backlog_audit = BacklogAudit(
+                self.keys, backlog, has_recovered=audit.has_recovered
+            )
         if audit.goes_on:
             self.keys.owe_no_more()
             self._pause_load(is_paused=True)
@@ -259,9 +285,13 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         self.layout.left_down = tuple(node for node in readers if node in audit.down)
         self.layout.last_audit = next_event()
         nodes = [node for node in readers if node not in audit.down]
+        began = self.clock.now()
         self.keys.read_through(nodes, TrialStage.RECOVERY)
         shown_at = self.clock.now()
 
+        if self._backlog_audit is not None:
+            owed = self._wait_for_backlog(self._backlog_audit, audit, is_late=is_late)
+            return replace(owed, shown_at=began)
         ledger = self._confirmed_ledger()
         lag = self._find_lag_in(ledger, audit)
         may_drop = ledger.has_fewer_copies and not audit.down
@@ -272,6 +302,14 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         is_pending = (bool(self._suspects) or may_improve) and not (is_late or is_certain)
         begins_fence = bool(may_fence and self._suspects) and not earlier
         return Owed(lag=lag, is_pending=is_pending, needs_time=not begins_fence, shown_at=shown_at)
+
+    def _wait_for_backlog(self, backlog: BacklogAudit, audit: Audit, *, is_late: bool) -> Owed:
+        """Neither that nor the reads are part of the recovery: straybit has caused both."""
+        ledger = check_ledger(self.keys.so_far())
+        missing = {write.key for write in (*ledger.lost, *ledger.late)}
+        lag = [Problem.unreadable(node, error) for node, error in ledger.unreadable.items()]
+        may_answer = bool(lag) and audit.has_recovered and not is_late
+        return Owed(lag=lag, is_pending=backlog.is_pending(missing, is_late=is_late) or may_answer)
 
     def _confirmed_ledger(self) -> LedgerFindings:
         """Repeat the doubtful parts of a good audit, which may have met good replicas by luck."""
@@ -326,7 +364,8 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
     def describe_new_losses(self, holdings: Mapping[str, Reading]) -> Iterator[str]:
         """Describe the writes that these readings lack or have wrong, unless an audit has, too."""
         ledger = check_ledger(self.keys.so_far())
-        known = {write.key for write in (*ledger.lost, *ledger.changed)}
+        blind = ledger.unverified if self.layout.why_blind else ()
+        known = {write.key for write in (*ledger.lost, *ledger.changed, *ledger.late, *blind)}
         for node, reading in holdings.items():
             if set(reading.changed) - known:
                 yield f"an acknowledged write is changed on {node}"

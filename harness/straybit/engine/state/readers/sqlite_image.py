@@ -18,24 +18,32 @@ _FORMATS = slice(18, 20)
 _WITH_JOURNAL = b"\1\1"
 _LOG_HEADER = struct.Struct(">8xI4x8s8x")  # page size, salt
 _FRAME_HEADER = struct.Struct(">II8s8x")  # page, pages after a commit, salt
+_CHECKSUM = struct.Struct(">II")  # the end of both headers
+_WORD_MASK = 0xFFFF_FFFF
 
 
 class UnsettledError(OSError):
     """The files were copied in the middle of a write."""
 
 
-def read_image(path: str, read_file: ReadFile) -> bytearray:
+class NoDatabaseError(OSError):
+    """The file has no header of SQLite."""
+
+
+def read_image(path: str, read_file: ReadFile, *, may_be_torn: bool = False) -> bytearray:
     """Return a database with all committed transactions. Raises OSError.
 
     It can be trusted only if the next call returns the same.
+    If its log `may_be_torn` by a power failure, the checksums are verified, which is slow.
     """
     image = read_file(path)
     if not image:
         return image
     if not image.startswith(_MAGIC):
-        raise OSError("it is not an SQLite database, or it is encrypted")
+        raise NoDatabaseError("it is not an SQLite database, or it is encrypted")
     if image[_FORMATS] != _WITH_JOURNAL:
-        _apply_log(image, read_file(f"{path}-wal"))
+        log = read_file(f"{path}-wal")
+        _apply_log(image, _without_torn_end(log) if may_be_torn else log)
         image[_FORMATS] = _WITH_JOURNAL  # a database in memory cannot have a log
     elif read_file(f"{path}-journal").startswith(_JOURNAL_MAGIC):
         raise UnsettledError("a transaction is half written")
@@ -60,3 +68,22 @@ def _apply_log(image: bytearray, log: bytearray) -> None:
                 image[(number - 1) * page_bytes : number * page_bytes] = content
             del image[page_count * page_bytes :]
             pages.clear()
+
+
+def _without_torn_end(log: bytearray) -> bytearray:
+    """Return a log up to the first frame with a wrong checksum, where SQLite stops, too."""
+    if len(log) < _LOG_HEADER.size:
+        return log
+    page_bytes, _ = _LOG_HEADER.unpack_from(log)
+    frame_bytes = _FRAME_HEADER.size + page_bytes
+    words = struct.Struct(">II" if log[3] & 1 else "<II")
+    first, second = _CHECKSUM.unpack_from(log, _LOG_HEADER.size - _CHECKSUM.size)
+    for start in range(_LOG_HEADER.size, len(log) - frame_bytes + 1, frame_bytes):
+        page_start = start + _FRAME_HEADER.size
+        covered = log[start : start + words.size] + log[page_start : start + frame_bytes]
+        for even, odd in words.iter_unpack(covered[: len(covered) // words.size * words.size]):
+            first = (first + even + second) & _WORD_MASK
+            second = (second + odd + first) & _WORD_MASK
+        if (first, second) != _CHECKSUM.unpack_from(log, page_start - _CHECKSUM.size):
+            return log[:start]
+    return log

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from itertools import product
 
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.engine.capture.proxy_links import OBSERVE
@@ -53,6 +54,8 @@ class Attachment:
         """The links that have had a connection."""
         self.bypassed: set[ComposeLink] = set()
         """The links that have had a connection from before the proxies."""
+        self.first_calls: dict[ComposeLink, float] = {}
+        """When each link was first used, since its callee last started."""
         self._translated: set[ComposeLink] = set()
         self._gaps: set[str] = set()
         self.is_closed = False
@@ -102,12 +105,12 @@ class Attachment:
                 if is_possible and link.caller == service_of(caller):
                     self._find_or_create(ComposeLink(caller, sidecar.node, link.port), sidecar)
 
-    def reserve_links(self) -> None:
-        """Create a link between any two nodes, so that it can get toxics before it is used.
+    def reserve_links(self, jobs: Collection[str] = ()) -> None:
+        """Link any two nodes or `jobs`, so that each link can get toxics before it is used.
 
         Its port is 0 until its first connection. From now on, new links record no traffic.
         """
-        nodes = sorted(self.sidecars.book.services)
+        nodes = sorted({*self.sidecars.book.services, *jobs})
         with self._naming:
             upstreams = {
                 link_name(caller, callee): f"{service_of(callee)}:0"
@@ -124,6 +127,7 @@ class Attachment:
         link = ComposeLink(self._node_at(route.caller), sidecar.node, route.port)
         name = self._find_or_create(link, sidecar)
         self.used = self.used | {_between_services(link)}  # other threads may be reading
+        self.first_calls = self.first_calls | {_between_services(link): LIVE.now()}
         self.sidecars.hub.ask("", "route", route.sidecar, route.caller, route.port, name)
 
     def _find_or_create(self, link: ComposeLink, sidecar: Sidecar) -> str:

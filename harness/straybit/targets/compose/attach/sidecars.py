@@ -40,6 +40,7 @@ class Sidecar:
     """The sidecar for one start of a container. `started_at` is a Unix timestamp.
 
     `has_missed` means that the service may have accepted connections before it was attached.
+    `was_late` means the same, but stays true when those have been closed.
     """
 
     name: str
@@ -50,6 +51,7 @@ class Sidecar:
     started_at: float
     declares_ports: bool
     has_missed: bool = False
+    was_late: bool = False
     greetings: SimpleQueue[Attached] = field(default_factory=SimpleQueue)
 
 
@@ -234,7 +236,7 @@ class Sidecars:
                 greeting = sidecar.greetings.get(timeout=0.2)
                 if greeting.error:
                     raise EngineError(greeting.error)
-                sidecar.has_missed = greeting.has_missed
+                sidecar.has_missed = sidecar.was_late = greeting.has_missed
                 return
         if self.hub.failure:
             raise ProxyError(self.hub.failure)

@@ -62,7 +62,7 @@ class DrillCommands:
 
     def _execute(self, name: str, command: UserCommand) -> str:
         try:
-            self._services.shells.run(name, command)
+            self._services.run(name, command)
         except BackendError as error:
             return str(error)
         return ""

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+import re
 from collections import defaultdict, deque
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -25,17 +26,24 @@ MAX_KEPT = 500
 _SUBSCRIPTIONS = frozenset({"consume", "subscribe", "psubscribe", "ssubscribe", "listen"})
 """The verbs of AMQP, NATS, Redis and PostgreSQL."""
 _AMQP_CANCEL = b"\0\x3c\0\x1e"
+_ID = re.compile(r"(?<![^\W_])(?=[^\W\d_]*\d)[^\W_]+")
+"""A word with a digit."""
 _WITHOUT_REPLY = (OperationKind.PUBLISH, OperationKind.ACKNOWLEDGE)
 
 
 class Request(NamedTuple):
-    """A call that has ended. `error` is the code of the protocol, and has no data."""
+    """A call that has ended. `error` is the code of the protocol, and has no data.
+
+    Requests with the same `shape` differ at most in their ids and numbers.
+    """
 
     kind: str
     callee: str
     began: float
     error: str = ""
     is_opaque: bool = False
+    shape: str = ""
+    connection: tuple[str, int] = ("", 0)
 
 
 @dataclass
@@ -92,9 +100,10 @@ class RequestLog:
         if call.requests:
             caller, callee = link_nodes(head.link)
             is_opaque = head.kind in head.protocol.opaque or head.wire == "turns"
-            request = Request(
-                ANY if is_opaque else _kind_of(call), callee, head.at, error, is_opaque
-            )
+            kind = ANY if is_opaque else _kind_of(call)
+            shape = f"{kind} {_ID.sub('', head.identity)}"
+            connection = head.link, head.connection
+            request = Request(kind, callee, head.at, error, is_opaque, shape, connection)
             self._ended[caller, callee, request.kind].append(request)
 
     def requests(self, caller: str, *, since: float, until: float = math.inf) -> list[Request]:
@@ -102,12 +111,23 @@ class RequestLog:
         own = (one for key, kept in self._ended.items() if key[0] == caller for one in kept)
         return sorted((one for one in own if since <= one.began < until), key=lambda one: one.began)
 
+    def is_open(self, connection: tuple[str, int]) -> bool:
+        """Return whether the connection of a request has not been closed."""
+        return connection in self._connections
+
     def working_kinds(
-        self, caller: str, callees: Collection[str], *, since: float, until: float = math.inf
+        self,
+        caller: str,
+        callees: Collection[str],
+        *,
+        since: float,
+        until: float = math.inf,
+        counts: Callable[[Request], bool] = lambda _: True,
     ) -> set[str]:
         """Return the kinds that have succeeded in a period, and any subscription that is open."""
         requests = self.requests(caller, since=since, until=until)
-        kinds = {one.kind for one in requests if one.callee in callees and not one.error}
+        successes = (one for one in requests if one.callee in callees and not one.error)
+        kinds = {one.kind for one in successes if counts(one)}
         if kinds:
             kinds.add(ANY)
         if "fetch" in kinds or any(one.is_waiting for one in self._between(caller, callees)):

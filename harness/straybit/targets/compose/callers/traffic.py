@@ -1,24 +1,22 @@
-"""Watch what the application's services ask of their stores, and make them ask."""
+"""Watch what the application's services ask of their stores."""
 
 from __future__ import annotations
 
-import http.client
-from collections.abc import Collection
-from contextlib import closing
+from collections.abc import Callable, Collection
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
-from straybit.chaos.workload.recorder import describe_error
 from straybit.engine.capture.messages import TrafficReader
 from straybit.targets.compose.attach.attachment import Attachment
-from straybit.targets.compose.callers.requests import RequestLog
+from straybit.targets.compose.callers.proof import ConnectionTrace, trace_of
+from straybit.targets.compose.callers.requests import SETTLE_S, RequestLog
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.network.node_names import node_of
 from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.client import ProxyServer
 
-GET_TIMEOUT_S = 5.0
-MAX_BODY_BYTES = 65_536
+TRACED_RUNS = 3
+"""What a service happens to ask during one run of an action is unlikely to come in all."""
 
 
 class CallerTraffic:
@@ -55,31 +53,18 @@ class CallerTraffic:
         """Return those of all containers of some services."""
         return {self.node_of(name) for name in self._services.names if service_of(name) in services}
 
-    def bypasses_proxies(self, container: str) -> bool:
-        """Return whether it has connected to a restarted node before that had its proxy again."""
+    def bypassed(self, container: str) -> set[str]:
+        """Return the restarted services to which it has connected before they had a proxy again."""
         proxies = self._services.proxies
-        return (
-            isinstance(proxies, Attachment) and service_of(container) in proxies.bypassing_callers()
-        )
+        links = proxies.direct() if isinstance(proxies, Attachment) else ()
+        return {link.callee for link in links if link.caller == service_of(container)}
 
-
-def send_get(services: ComposeServices, container: str, port: int, path: str) -> int:
-    """Return the status of the reply. It follows no redirection. Raises OSError."""
-    host, reachable_port = services.routes.current(container, port)
-    try:
-        with closing(http.client.HTTPConnection(host, reachable_port, GET_TIMEOUT_S)) as connection:
-            connection.request("GET", path, headers={"Host": f"localhost:{port}"})
-            with connection.getresponse() as reply:
-                reply.read(MAX_BODY_BYTES)
-                return reply.status
-    except http.client.HTTPException:
-        raise OSError("the reply is not HTTP") from None
-
-
-def why_get_fails(services: ComposeServices, container: str, port: int, path: str) -> str:
-    """Send a GET, and return its failure, or an empty string."""
-    try:
-        status = send_get(services, container, port, path)
-    except OSError as error:
-        return f"GET {path} fails on {container}: {describe_error(error)}"
-    return "" if status < 400 else f"{container} answers GET {path} with status {status}"
+    def trace(self, container: str, action: Callable[[], object]) -> ConnectionTrace:
+        """Return what a container asks on connections that only last for an action."""
+        periods = []
+        for _ in range(TRACED_RUNS):
+            began = LIVE.now()
+            action()
+            periods.append((began, LIVE.now()))
+        LIVE.pause(1.5 * SETTLE_S)
+        return trace_of(self.read(), self.node_of(container), periods)

@@ -1,28 +1,40 @@
-"""Whether the `callers` of the description work.
+"""Whether the `callers` of the description work, and the visitor is served.
 
 Theory of operation.
 The proxies record their links to the stores, and can read a connection only from its first byte.
 So `prepare` closes the older ones, and restarts a service that does not get over that.
 From a trial's first fault on, nothing is restarted.
+
+A round of probes takes each step of the checks for all services, before the next step.
+Within a step, a service comes after those that it calls. So the first failure is nearest to the
+cause, and the pages of a front have caused the requests of the services behind it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import partial
+from collections.abc import Callable, Collection, Iterator
+from functools import cached_property, partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.problems import Problem, ProblemKind, sentences
+from straybit.chaos.history.problems import Problem, sentences
+from straybit.chaos.history.visitor import APPLICATION, VISITOR
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import await_no_problems
+from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.trial_links import ComposeLinks
+from straybit.targets.compose.callers.answers import PageAnswer
+from straybit.targets.compose.callers.check import ServiceCheck
+from straybit.targets.compose.callers.coverage import describe_unchecked
+from straybit.targets.compose.callers.pages import PageClient
+from straybit.targets.compose.callers.ports import await_servers
+from straybit.targets.compose.callers.proof import START_S
 from straybit.targets.compose.callers.requests import SETTLE_S
-from straybit.targets.compose.callers.traffic import CallerTraffic, why_get_fails
+from straybit.targets.compose.callers.traffic import CallerTraffic
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.callers import SUBSCRIBE, CallerSettings
+from straybit.targets.compose.description.links import ComposeLink, callees_first
 from straybit.targets.compose.network.node_names import ALL_LINKS
 from straybit.targets.compose.network.traffic import link_ends
 from straybit.waiting import waiting_for
@@ -31,6 +43,9 @@ RECONNECT_S = 12.0
 """How long a service may take to work before a trial. Then it is restarted."""
 RECENT_S = 3.0
 """Before a trial, a request of this age still counts."""
+PERIOD_S = 6.0
+"""A service that makes a kind of request by itself does so within this time."""
+_PROBE = "callers"
 
 
 class CallerWatch:
@@ -38,143 +53,255 @@ class CallerWatch:
 
     def __init__(self, services: ComposeServices, links: ComposeLinks) -> None:
         self._services = services
-        self._links = links
-        self._description = services.description
+        self._recorder = links
         self._health = ContainerHealth(services)
-        self._traffic = CallerTraffic(services, links.server, self._description.callers)
-        self._broken: set[str] = set()
-        self.left_out: dict[str, str] = {}
-        """The containers that some trials have not checked, each with the first reason."""
+        self._traffic = CallerTraffic(services, links.server, services.description.callers)
+        self._broken: dict[str, str] = {}
+        """The dependents that did not work before the last trial, each with the reason."""
+        self._left_out: dict[str, str] = {}
+        self._with_connections: set[str] = set()
+        """The services whose connections straybit has closed."""
+        self._prepared_at = 0.0
+        """When `prepare` has last ended; 0 until then."""
+        self.find_stale_calls: Callable[[str], list[Problem]] = lambda _: []
+        """After an update, returns whether a container has only called the old address."""
 
-    def _settings_of(self, container: str) -> CallerSettings:
-        return self._description.callers[service_of(container)]
+    @cached_property
+    def _checks(self) -> list[ServiceCheck]:
+        """A consumer has nothing to acknowledge while its producer fails, so it comes last."""
+        services = self._services
+        if not services.description.callers:
+            return []
+        pages = PageClient(services)
+        names = [
+            name for name in services.names if service_of(name) in services.description.callers
+        ]
+        checks = [
+            ServiceCheck(name, services, traffic=self._traffic, pages=pages) for name in names
+        ]
+        ranks = {name: rank for rank, name in enumerate(callees_first(self.links))}
+
+        def place(check: ServiceCheck) -> tuple[bool, int]:
+            is_consumer = any("acknowledge" in kinds for kinds in check.settings.requests.values())
+            return is_consumer, ranks.get(service_of(check.name), 0)
+
+        return sorted(checks, key=place)
 
     @property
-    def _containers(self) -> list[str]:
-        """A consumer has nothing to acknowledge while its producer fails, so it comes later."""
+    def _needed(self) -> list[ServiceCheck]:
+        return [check for check in self._checks if not check.settings.optional]
 
-        def is_consumer(name: str) -> bool:
-            return any(
-                "acknowledge" in kinds for kinds in self._settings_of(name).requests.values()
-            )
+    @property
+    def _has_visitor(self) -> bool:
+        return self._services.is_visitor(VISITOR) and VISITOR in self._services.description.healthy
 
-        names = (
-            name for name in self._services.names if service_of(name) in self._description.callers
-        )
-        return sorted(names, key=is_consumer)
+    @cached_property
+    def _guessed_links(self) -> set[ComposeLink]:
+        return set(self._services.application.guess_links())
 
-    def _services_of(self, store: str) -> list[str]:
-        settings = self._description.stores[store]
-        return [*settings.nodes, *settings.proxies]
+    @property
+    def links(self) -> set[ComposeLink]:
+        """The links that have been used, and those that the compose file suggests."""
+        proxies = self._services.proxies
+        used = proxies.used | proxies.bypassed if isinstance(proxies, Attachment) else set()
+        return used | self._guessed_links
 
     # -- before a trial ----------------------------------------------------------------------------
 
     def learn(self) -> None:
         """Raise TargetError unless all work."""
-        for service in self._description.callers.keys() - set(self._services.names):
-            raise TargetError(f"callers: {service} is not running. Start it, or remove it there.")
+        services = self._services
+        for service in services.description.callers.keys() - set(services.names):
+            if not services.description.callers[service].optional:
+                raise TargetError(
+                    f"callers: {service} is not running. Start it, or remove it there."
+                )
+        if any(check.settings.ports for check in self._needed):
+            await_servers(services, services.start_timeout_s)
         self.prepare()
-        for name, reason in self.left_out.items():
-            raise TargetError(
-                f"Without any fault, {reason}. Make it work, or change callers.{service_of(name)}."
-            )
+        for name, reason in self._broken.items():
+            key = f"healthy.{VISITOR}" if name == APPLICATION else f"callers.{service_of(name)}"
+            raise TargetError(f"Without any fault, {reason}. Make it work, or change {key}.")
 
     def prepare(self) -> None:
         """Leave out those that an earlier fault has broken for good, so that the rest is tested."""
-        if not self._description.callers:
-            return
         since = LIVE.now() - RECENT_S
-        if self._record_links():
+        if self._needed and self._record_links():
             since = LIVE.now()
-        for name in self._containers:
-            with waiting_for(f"{name} to use its store"):
-                problems = self._bring_back(name, since)
-            self._broken.discard(name)
-            if problems:
-                self._broken.add(name)
-                self.left_out.setdefault(name, problems[0])
+        for check in self._needed:
+            check.forget_pages()
+        for check in self._needed:
+            with waiting_for(f"{check.name} to work"):
+                self._note(check.name, self._bring_back(check, since))
+        if self._has_visitor:
+            timeout_s = RECENT_S if APPLICATION in self._broken else self._services.start_timeout_s
+            with waiting_for("the visitor's `healthy` to pass", timeout_s):
+                self._note(APPLICATION, _await(self._ask_visitor, timeout_s))
+        for check in self._needed:
+            check.learn_pages()
+        self._prepared_at = LIVE.now()
+
+    def _note(self, name: str, problems: tuple[str, ...]) -> None:
+        self._broken.pop(name, None)
+        if problems:
+            self._broken[name] = problems[0]
+            self._left_out.setdefault(name, problems[0])
 
     def _record_links(self) -> bool:
         """Return whether that has closed connections."""
-        links, traffic = self._links, self._traffic
+        links, traffic = self._recorder, self._traffic
         pairs = {
-            (caller, callee)
-            for caller, settings in self._description.callers.items()
-            for store in settings.requests
-            for callee in self._services_of(store)
+            (service_of(check.name), callee)
+            for check in self._needed
+            for store in check.settings.requests
+            for callee in check.services_of(store)
         }
         wanted = [link for link in links.server.proxies() if link_ends(link) in pairs]
         traffic.read()
         new = [one for one in wanted if traffic.has_gap or not links.observed & {one, ALL_LINKS}]
         traffic.has_gap = False
+        if new and isinstance(proxies := self._services.proxies, Attachment):
+            open_links = {*proxies.proxied(), *proxies.direct(), *proxies.bypassed}
+            self._with_connections.update(link.caller for link in open_links)
         for link in new:
             links.observe(link)
             links.server.cut(link)
         return bool(new)
 
-    def _bring_back(self, name: str, since: float) -> tuple[str, ...]:
-        services = self._services
-        wait = partial(
-            await_no_problems,
-            lambda: sentences(self._find_problems(name, since)),
-            LIVE,
-            every_s=SETTLE_S,
-        )
-        if name in self._broken:
-            return wait(RECENT_S)
-        is_fragile = service_of(name) in services.fragile
-        if not wait(RECENT_S if is_fragile else RECONNECT_S):
+    def _bring_back(self, check: ServiceCheck, since: float) -> tuple[str, ...]:
+        services, service = self._services, service_of(check.name)
+        # The user's own container is not restarted on that mere suspicion.
+        may_have_lost_store = services.copy is not None and service in self._with_connections
+
+        def find_problems() -> list[Problem]:
+            if problems := check.find_absence() or check.find_failures():
+                return problems
+            check.learn_healthcheck(self._visit_pages)
+            if not check.find_missing_requests(since):
+                return []
+            self._visit_pages()
+            if self._has_visitor:
+                self._ask_visitor()
+            has_had_time = LIVE.now() > max(since, check.started_at + START_S) + PERIOD_S
+            if has_had_time and not (may_have_lost_store or self._prepared_at):
+                check.trust_healthcheck(since)
+            return check.find_missing_requests(since)
+
+        if check.name in self._broken:
+            return _await(find_problems, RECENT_S)
+        timeout_s = RECENT_S if service in services.fragile else RECONNECT_S
+        if not self._prepared_at:  # the requests of a new container do not count yet
+            timeout_s += max(0.0, services.started_at(check.name) + START_S - LIVE.now())
+        if not _await(find_problems, timeout_s):
             return ()
-        services.restart_fragile(service_of(name))
-        return wait(services.start_timeout_s)
+        services.restart_fragile(service)
+        may_have_lost_store = False
+        return _await(find_problems, services.start_timeout_s)
+
+    def _visit_pages(self) -> None:
+        for check in self._needed:
+            check.visit_pages()
+
+    def _ask_visitor(self) -> list[Problem]:
+        return list(filter(None, [self._health.failure_of(VISITOR)]))
 
     # -- after its faults --------------------------------------------------------------------------
 
     def probes(self, since: float) -> list[HealthProbe]:
-        """Return one for each container. Its stores have worked from `since`."""
-        return [
-            HealthProbe("callers", partial(self._probe, name, since), dependent=name)
-            for name in self._containers
-            if name not in self._broken
+        """Return those of all containers. Their stores have worked from `since`."""
+        checks = [check for check in self._needed if check.name not in self._broken]
+        probes = [self._probe(one, one.find_absence, is_symptom=one.is_telling) for one in checks]
+        probes += [self._probe(one, one.find_failures) for one in checks]
+        if self._has_visitor and APPLICATION not in self._broken:
+            probes.append(HealthProbe("healthy", self._ask_visitor, dependent=APPLICATION))
+        probes += [
+            self._probe(one, partial(self._find_missing_requests, one, since), is_symptom=False)
+            for one in checks
         ]
+        # An optional service is a dependent, too, so that it may exit.
+        return [*probes, *(HealthProbe(_PROBE, list, dependent=name) for name in self.optional)]
 
-    def _probe(self, name: str, since: float) -> list[Problem]:
-        problems = self._find_problems(name, since)
-        self._services.stalled.discard(name)
-        if problems:
-            self._services.stalled.add(name)
-        return problems
+    @property
+    def optional(self) -> list[str]:
+        """The containers that only get warnings."""
+        callers = self._services.description.callers
+        services = {service for service, settings in callers.items() if settings.optional}
+        return [name for name in self._services.names if service_of(name) in services]
 
-    def _find_problems(self, name: str, since: float) -> list[Problem]:
-        services, settings = self._services, self._settings_of(name)
-        if (status := services.status(name)) != "running":
-            exit = services.ended(name)
-            last_words = f'; its last log line: "{services.last_line(exit)}"' if exit else ""
-            return [Problem.down(name, f"is {status}{last_words}")]
-        if failure := self._health.failure_of(name):
-            return [failure]
-        if settings.target and (reason := why_get_fails(services, name, *settings.target)):
-            return [Problem(ProblemKind.FAILED_REQUEST, reason, name)]
-        problems = list(self._find_missing_requests(name, since))
-        if problems and self._traffic.has_gap:
-            self.left_out.setdefault(name, f"{name} sent more than the proxies can record")
-            return []
-        if problems and self._traffic.bypasses_proxies(name):
-            services.proxies.close_gaps()
-        return problems
+    def _probe(
+        self, check: ServiceCheck, step: Callable[[], list[Problem]], *, is_symptom: bool = True
+    ) -> HealthProbe:
+        def run() -> list[Problem]:
+            if problems := step():
+                self._services.stalled.add(check.name)
+            return problems
 
-    def _find_missing_requests(self, name: str, since: float) -> Iterator[Problem]:
-        log, caller = self._traffic.read(), self._traffic.node_of(name)
-        for store, kinds in self._settings_of(name).requests.items():
-            callees = self._traffic.nodes_of(self._services_of(store))
-            working = log.working_kinds(caller, callees, since=since)
-            if not (missing := [kind for kind in kinds if kind not in working]):
-                continue
-            lacking = " or ".join(f"`{kind}`" for kind in missing)
-            line = f"{name} has made no successful {lacking} request to {store}"
-            if SUBSCRIBE in missing:
-                line = f"{name} has no subscription in {store}"
-            requests = log.requests(caller, since=since)
-            if failed := [one for one in requests if one.error and one.callee in callees]:
-                line += f"; {failed[-1].callee} answers it with the error {failed[-1].error}"
-            yield Problem(ProblemKind.FAILED_REQUEST, line, name)
+        return HealthProbe(_PROBE, run, is_symptom=is_symptom, dependent=check.name)
+
+    def _find_missing_requests(self, check: ServiceCheck, since: float) -> list[Problem]:
+        """The last step. A new process that cannot bear a closed connection must keep its own."""
+        is_new = check.started_at > self._prepared_at
+        is_fragile = service_of(check.name) in self._services.fragile
+        self._services.stalled.discard(check.name)
+        missing = check.find_missing_requests(since, may_close=not (is_new and is_fragile))
+        return missing or self.find_stale_calls(check.name)
+
+    def behind(self, name: str) -> list[str]:
+        """Return a container and the `callers` that it calls; or all, for the whole application."""
+        callers = [check.name for check in reversed(self._needed)]
+        if name not in self._services.names:
+            return callers
+        callees = {link.callee for link in self.links if link.caller == service_of(name)}
+        return [name, *(other for other in callers if service_of(other) in callees)]
+
+    def read_addresses(self) -> dict[str, Callable[[], None]]:
+        """Return the links and the sources in all pages, each with a function that requests it."""
+        return {address: get for check in self._needed for address, get in check.read_addresses()}
+
+    def find_changed_answers(self, name: str) -> list[PageAnswer]:
+        """Return those of a container's own pages that are not as before the trial."""
+        own = (check for check in self._needed if check.name == name)
+        return [answer for check in own for answer, is_new in check.read_pages() if is_new]
+
+    def has_check(self, name: str) -> bool:
+        """Return whether a dependent is one of the `callers`. A store's proxy is not."""
+        return any(check.name == name for check in self._checks)
+
+    def find_problems(self, name: str, since: float) -> list[Problem]:
+        """Take all steps for one container, outside a trial."""
+        check = next(one for one in self._checks if one.name == name)
+        self._visit_pages()
+        return (
+            check.find_absence()
+            or check.find_failures()
+            or self._find_missing_requests(check, since)
+        )
+
+    def describe_unchecked(
+        self, services: Collection[str], written: Collection[tuple[str, str]] = ()
+    ) -> Iterator[str]:
+        """Yield a sentence for each of these services, and each use of a store, without a check.
+
+        The writes through the application check the links that are `written`.
+        """
+        links = [link for link in self.links if (link.caller, link.callee) not in written]
+        only_running = [check.name for check in self._needed if not check.is_telling]
+        description = self._services.description
+        return describe_unchecked(
+            description,
+            services,
+            links if description.callers else (),
+            only_running=only_running,
+        )
+
+    def describe_gaps(self) -> Iterator[str]:
+        """Yield a sentence for each thing that some trials have not checked."""
+        yield from (f"{name}, in some trials: {why}" for name, why in self._left_out.items())
+        for check in self._needed:
+            yield from check.gaps
+        for name in filter(self._services.ended, self.optional):
+            yield f"{name} did not come back. That is only a warning, because it is `optional`."
+
+
+def _await(find_problems: Callable[[], list[Problem]], timeout_s: float) -> tuple[str, ...]:
+    return await_no_problems(lambda: sentences(find_problems()), LIVE, timeout_s, every_s=SETTLE_S)

@@ -6,8 +6,11 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import ComposeCall
 from straybit.targets.compose.containers.application import PROJECT, Application
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.description.description import FILES_KEY, KEY
@@ -69,6 +72,19 @@ class ApplicationCopy(Application):
         """A sentence for each thing that has kept it from starting as it was."""
         self.is_kept = False
         """Whether it must outlast the run."""
+        self.with_jobs: Sequence[str] = ()
+        """Its services, and the jobs that `up` would run again after `down`."""
+        self.whole_file = file.with_name("with-jobs.json")
+        """Like `file`, but its services also wait for the jobs that the original has finished."""
+        self.note_volumes: Callable[[], None] = lambda: None
+        """Makes sure that the anonymous volumes of its containers are removed in the end."""
+
+    def compose_whole(self, *arguments: str) -> ComposeCall:
+        """Like `compose`, for `whole_file`."""
+        call = self.compose(*arguments)
+        own, whole = f"--file={self.file}", f"--file={self.whole_file}"
+        options = tuple(whole if option == own else option for option in call.options)
+        return msgspec.structs.replace(call, options=options)
 
     def model_with_profiles(self) -> Model:
         """See Application."""

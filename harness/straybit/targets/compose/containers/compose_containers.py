@@ -18,6 +18,7 @@ from straybit.backends.containers.ports import PortKeeper
 from straybit.backends.containers.route import PortRoute
 from straybit.quoting import gate
 from straybit.stores.own_data.volatile import Outage
+from straybit.targets.compose.containers.first_process import FirstProcess, find_first_process
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.limits import LimitWatch
 from straybit.targets.compose.containers.replacement_watch import ReplacementWatch
@@ -73,6 +74,10 @@ class ComposeContainers(Containers):
         """The status of each container that has exited with an error before the first fault."""
         self.leaving: set[str] = set()
         """The containers that may exit, because a test retires them."""
+        self.left_down: set[str] = set()
+        """The containers that a reboot has not started, for lack of a `restart` policy."""
+        self.first_processes: dict[str, FirstProcess | None] = {}
+        """That of each container, just before its last stop."""
         self.limits = LimitWatch(application.engine, self, self.details)
         self.unread_logs = UnreadLogs(self)
         self._say = say
@@ -136,6 +141,16 @@ class ComposeContainers(Containers):
             if error.reason == "not found":
                 return "gone"
             raise
+
+    def describe_status(self, name: str, status: str) -> str:
+        """Return the words after the name of a container that does not run."""
+        if name in self.left_down and status == "exited":
+            return "has no `restart` policy, and stays down"
+        return f"is {status}"
+
+    def started_at(self, name: str) -> float:
+        """Return the time of a container's last start, on this machine's monotonic clock."""
+        return self.clock.from_unix(self.inspect(name).state.started_unix)
 
     def engine_names(self, names: Iterable[str]) -> tuple[str, ...]:
         """Return the names that the engine has for these containers."""
@@ -343,8 +358,13 @@ class ComposeContainers(Containers):
         """Stop a container. Raises FlipIdError if that would destroy something."""
         if self.ended(name) is None:
             self.require_stoppable(service_of(name), "stopped")
+            self.note_first_process(name)
             super().terminate(name, grace_s=grace_s)
             self._keepers[name].update()
+
+    def note_first_process(self, name: str) -> None:
+        """Look at a container that is about to be stopped."""
+        self.first_processes[name] = find_first_process(self._engine, self.id_of(name))
 
     def start(self, name: str, *, wait: bool = False) -> None:
         """Start a container that has exited. Its published addresses work again on return."""

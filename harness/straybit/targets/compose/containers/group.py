@@ -80,9 +80,10 @@ class ContainerGroup(ABC):
         """Return whether a container has files in memory, which are lost when it stops."""
         if details.host_config.tmpfs:
             return True
-        return any(self._is_in_memory(mount) for mount in details.mounts)
+        return any(self.is_in_memory(mount) for mount in details.mounts)
 
-    def _is_in_memory(self, mount: Mount) -> bool:
+    def is_in_memory(self, mount: Mount) -> bool:
+        """Return whether a mount is a tmpfs, even if it is declared as a volume."""
         if mount.type != "volume":
             return mount.type == "tmpfs"
         volume = self.engine.ask(
@@ -143,14 +144,14 @@ class ContainerGroup(ABC):
         else:
             lines = [f"{name} did not become healthy."]
             for result in state.health.log[-1:]:
-                lines += _quote_end("Its `healthcheck` printed:", result.output)
+                lines += quote_end("Its `healthcheck` printed:", result.output)
         return "\n".join([*lines, *self.quote_log("Its log ends with:", id)])
 
     def quote_log(self, heading: str, id: str) -> list[str]:
         """Return the last lines of a container's log under a heading, if it has any."""
         with suppress(EngineError):
             log = self.engine.ask(lambda api: api.logs(id, tail=LOG_LINES), "it has no log")
-            return _quote_end(heading, log.decode(errors="replace"))
+            return quote_end(heading, log.decode(errors="replace"))
         return []
 
     def _with_status(self, *words: str) -> list[ContainerSummary]:
@@ -166,7 +167,8 @@ def _keeps_exiting(details: ContainerDetails) -> bool:
     return is_up and details.restart_count > 0 and state.health.status != "healthy"
 
 
-def _quote_end(heading: str, output: str) -> list[str]:
+def quote_end(heading: str, output: str) -> list[str]:
+    """Return the last lines of a program's output under a heading, without secrets; or none."""
     lines = [line for line in remove_colours(output).splitlines() if line.strip()][-LOG_LINES:]
     quoted = [f"  {whole_words(gate.quote(line), 0, MAX_LINE_LENGTH)}" for line in lines]
     return [heading, *quoted] if quoted else []

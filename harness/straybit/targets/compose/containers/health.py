@@ -46,9 +46,10 @@ class ContainerHealth:
         return [name for name in names if self._counts(name)]
 
     def _counts(self, name: str) -> bool:
-        """The `callers` have probes of their own, which come after those of the stores."""
+        """The `callers` and the visitor have probes of their own, after those of the stores."""
         services = self._services
-        return name not in services.leaving and service_of(name) not in services.description.callers
+        is_dependent = service_of(name) in services.description.callers or services.is_visitor(name)
+        return not (is_dependent or name in services.leaving)
 
     def _driver_of(self, name: str) -> Callable[[], str] | None:
         has_own_command = service_of(name) in self._services.description.healthy
@@ -60,7 +61,7 @@ class ContainerHealth:
         for name in self._services.names:
             status = self._services.status(name)
             if status != "running" and self._counts(name):
-                problems.append(Problem.down(name, f"is {status}"))
+                problems.append(Problem.down(name, self._services.describe_status(name, status)))
         return problems
 
     def failures(self) -> list[Problem]:
@@ -73,6 +74,11 @@ class ContainerHealth:
         """Return whether a container has a `healthy`, a driver or a `healthcheck`."""
         return bool(self._driver_of(name) or self._command_of(name))
 
+    def has_healthcheck(self, name: str) -> bool:
+        """Return whether its command is its `healthcheck`, and none from the description."""
+        command = self._command_of(name)
+        return command is not None and command.key == "healthcheck"
+
     def failure_of(self, name: str) -> Problem | None:
         """Return how the command of one container fails; None if it passes, or there is none."""
         services = self._services
@@ -83,6 +89,8 @@ class ContainerHealth:
             return Problem.down(name, "is not running")  # a paused one would let it time out
         if not (reason := ask_driver() if ask_driver else self._run(name)):
             return None
+        if services.is_visitor(name):
+            return Problem(ProblemKind.UNHEALTHY, reason, output=reason)
         if not services.running(name):
             return Problem.down(name, "is not running")
         output = "" if ask_driver else reason
@@ -95,7 +103,7 @@ class ContainerHealth:
     def _run(self, name: str) -> str:
         try:
             if command := self._command_of(name):
-                self._services.shells.run(name, command)
+                self._services.run(name, command)
         except BackendError as error:
             return str(error)
         return ""

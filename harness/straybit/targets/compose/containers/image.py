@@ -41,8 +41,9 @@ RUN pip install --no-cache-dir --root-user-action=ignore --target /opt/straybit 
  --find-links /dependencies --requirement /dependencies/requirements.txt
 FROM {BASE_IMAGE}
 RUN useradd --uid 10001 --no-create-home straybit \\
- && (command -v nft && command -v mkfs.ext4 || (apt-get update \\
- && apt-get install --yes --no-install-recommends nftables e2fsprogs && rm -r /var/lib/apt/lists/*))
+ && (command -v nft && command -v mkfs.ext4 && command -v curl || (apt-get update \\
+ && apt-get install --yes --no-install-recommends nftables e2fsprogs curl \\
+ && rm -r /var/lib/apt/lists/*))
 COPY --from=installed /opt/straybit /opt/straybit
 """
 

@@ -9,6 +9,12 @@ from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import READY_S
 from straybit.targets.compose.containers.proxies import ApplicationProxies
+from straybit.waiting import waiting_for
+
+CALM_S = 10.2
+"""Docker doubles its delay, from 0.1 s, whenever a container exits within 10 s of its start."""
+MAX_QUICK_RESTARTS = 2
+"""After this many, that delay is still below half a second."""
 
 
 class Restarts:
@@ -44,6 +50,17 @@ class Restarts:
         reason = "the kernel cannot close its connections"
         self._restart_permitted(self._proxies.bypassing_callers(), reason)
         return True
+
+    def await_calm(self) -> None:
+        """Wait until the engine has forgotten the exits that would delay the next restart."""
+        containers = self._containers
+        for name in containers.names:
+            has_policy = containers.details[name].host_config.restart_policy.is_set
+            details = containers.inspect(name) if has_policy and containers.running(name) else None
+            if details and details.restart_count > MAX_QUICK_RESTARTS:
+                calm_at = containers.clock.from_unix(details.state.started_unix) + CALM_S
+                with waiting_for(f"the engine to forget the exits of {name}", CALM_S):
+                    LIVE.pause(max(0.0, calm_at - LIVE.now()))
 
     def restartable(self, services: Collection[str]) -> list[str]:
         """Return the containers of the services that may be restarted, callers after callees."""

@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from functools import cache
 
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S
@@ -14,6 +15,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.files import read_file
 from straybit.backends.containers.route import PortRoute
 from straybit.chaos.checkers.validity import describe_missing_logs
+from straybit.chaos.history.visitor import VISITOR, names_visitor
 from straybit.chaos.workload.values import without_workload
 from straybit.engine.state.lines import BaselineLines
 from straybit.quoting import gate
@@ -31,6 +33,7 @@ from straybit.targets.compose.containers.proxies import ApplicationProxies
 from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.routes import NodeRoutes
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
+from straybit.targets.compose.containers.visitor import Visitor
 from straybit.targets.compose.description.description import Description
 from straybit_faults.flip import FlipIdError
 
@@ -83,6 +86,12 @@ class ComposeServices(ComposeContainers):
         self.stalled: set[str] = set()
         """The containers that have not worked since the last fault of their store."""
         self.shells = ContainerShells(application.engine, self, self.limits)
+        self.visitor: Visitor | None = None
+        """Only a copy has one, and only if no service has its name."""
+        if self.copy and VISITOR not in application.model["services"]:
+            self.visitor = Visitor(application.engine, self.copy.gate)
+        self.variables: dict[str, str] = {}
+        """What `prepare` passes on to later commands."""
         self.restarts = Restarts(self, proxies, say)
         self.routes = NodeRoutes(
             self,
@@ -94,6 +103,8 @@ class ComposeServices(ComposeContainers):
         """End the shells and the routes, and stop watching the containers."""
         self.routes.close()
         self.shells.close()
+        if self.visitor is not None:
+            self.visitor.close()
         super().close()
 
     def published(self, service: str, port: int) -> tuple[str, int]:
@@ -234,4 +245,19 @@ class ComposeServices(ComposeContainers):
     def shell(self, name: str, command: str, *, key: str = "state") -> str:
         """Run the command of a key of x-straybit in a container, and return its output."""
         timeout_s = RESET_TIMEOUT_S if key == "reset" else COMMAND_TIMEOUT_S
-        return self.shells.run(name, UserCommand(key, command, timeout_s))
+        return self.run(name, UserCommand(key, command, timeout_s))
+
+    def is_visitor(self, name: str) -> bool:
+        """Return whether a name in the description stands for the visitor."""
+        return names_visitor(name) and self.visitor is not None
+
+    def in_services(self, commands: Mapping[str, str]) -> dict[str, str]:
+        """Return the commands that are not for the visitor."""
+        return {name: text for name, text in commands.items() if not self.is_visitor(name)}
+
+    def run(self, name: str, command: UserCommand) -> str:
+        """Run a user's command in a container or as the visitor; see `ContainerShells.run`."""
+        command = replace(command, variables={**self.variables, **command.variables})
+        if self.visitor is not None and names_visitor(name):
+            return self.visitor.run(command)
+        return self.shells.run(name, command)

@@ -8,7 +8,7 @@ import shlex
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 
@@ -42,7 +42,7 @@ MAX_QUOTED_LENGTH = 1000
 _QUOTED = re.compile(r"""'[^']*'|"[^"$`]*"|\\.""")
 _SHELL_SYNTAX = re.compile(r"[|&;<>()$`\n]")
 _WITHOUT_WARNINGS = r"""
-{ errors=$(sh -c "$1" 2>&1 >&3); } 3>&1 && exit
+{ errors=$("$0" -c "$1" 2>&1 >&3); } 3>&1 && exit
 status=$?
 printf '%s\n' "$errors"
 exit $status
@@ -61,15 +61,22 @@ class UserCommand:
     timeout_s: float = COMMAND_TIMEOUT_S
     hides_warnings: bool = False
     """Whether to drop its standard error if it succeeds."""
+    variables: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """What a script gets beyond the container's own."""
+    shell: str = "sh"
 
     @property
     def words(self) -> Sequence[str]:
         """The program and its arguments, in a container that has a shell."""
         if not isinstance(self.text, str):
             return self.text
+        exports = (
+            f"export {name}={shlex.quote(value)}; " for name, value in self.variables.items()
+        )
+        script = "".join(exports) + self.text
         if self.hides_warnings:
-            return ["sh", "-c", _WITHOUT_WARNINGS, "sh", self.text]
-        return ["sh", "-c", self.text]
+            return ["sh", "-c", _WITHOUT_WARNINGS, self.shell, script]
+        return [self.shell, "-c", script]
 
 
 @dataclass
@@ -246,7 +253,7 @@ class ContainerShells:
             self._engine,
             container_id,
             words,
-            environment={TAG_VARIABLE: tag},
+            environment={**command.variables, TAG_VARIABLE: tag},
             separates_errors=command.hides_warnings,
         )
         with closing(stream), clean_up_on_error(kill):

@@ -45,14 +45,15 @@ def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[Non
     of_compose = {"COMPOSE_FILE": str(copy.file), "COMPOSE_PROJECT_NAME": copy.project}
     takes_ports = not (services.description.copy or copy.original.summaries(*STARTED))
     with (
-        _setting(of_compose | copy_addresses(services)),
+        setting(of_compose | copy_addresses(services)),
         _on_original_ports(services) if takes_ports else nullcontext(),
     ):
         yield
 
 
 @contextmanager
-def _setting(variables: Mapping[str, str]) -> Iterator[None]:
+def setting(variables: Mapping[str, str]) -> Iterator[None]:
+    """Put these into the environment of this process, during the block."""
     before = {name: os.environ[name] for name in variables if name in os.environ}
     os.environ.update(variables)
     try:

@@ -86,7 +86,7 @@ class CopyStarter:
                     self._say_once(PRIVILEGES)
                 if self._try(project, description):
                     project.application.find_gaps = partial(self._describe_gaps, project)
-                    project.application.risks = list(self._describe_pid_files())
+                    project.application.risks = self._describe_risks()
                     for line in self._describe_gaps(project):
                         self._say_once(line)
                     return project
@@ -190,8 +190,11 @@ class CopyStarter:
                 f"straybit removed the stale pid file {paths}."
             )
 
+    def _describe_risks(self) -> list[str]:
+        return [*self.seed.hidden_files, *self._describe_pid_files()]
+
     def _describe_gaps(self, project: CopyProject) -> list[str]:
-        lines = [*self._list_left_out(), *self._describe_pid_files()]
+        lines = [*self._describe_risks(), *self._list_left_out()]
         if why := self._concessions.why_empty:
             lines.append(f"Your data is not tested, and the copy has started empty: {why}.")
         lines += self._original.describe_missed_mounts(project.wanted)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from ipaddress import IPv4Network
@@ -28,12 +28,23 @@ _CONFINEMENT = (
     "--sysctl=net.ipv4.ip_forward=0",
     "--sysctl=net.ipv4.ip_unprivileged_port_start=0",
 )
+_FOR_VISITOR = (
+    f"--tmpfs={protocol.HOME}:exec,mode=1777,size=256m",
+    f"--workdir={protocol.HOME}",
+    f"--env=HOME={protocol.HOME}",
+    f"--env=PATH=/usr/local/bin:/usr/bin:/bin:{protocol.HOME}",
+    # The user's client of docker may give every container a proxy, which a copy cannot reach.
+    "--env=no_proxy=*",
+    "--env=NO_PROXY=*",
+)
 _DYNAMIC_SHARE_BITS = 2
 """Where services have fixed addresses, all other containers take theirs from the last quarter."""
 
 
 class Gate:
     """Call `open` first. The guardian must remove the run that `labels` name.
+
+    The gate's container is also the visitor, in which the user's commands can run.
 
     Methods raise EngineError.
     """
@@ -62,7 +73,7 @@ class Gate:
                 self._create(name, *_SEALED)
         first, *others = self._networks.values()
         # It must not ask the host's name server for the name of a caller that has gone.
-        self._agent = self._start_agent(first, "--dns=127.0.0.1")
+        self._agent = self._start_agent(first, "--dns=127.0.0.1", *_FOR_VISITOR)
         self._agent.do(protocol.ServeNames())
         self._connect(self._agent, others)
         details = self._engine.inspect(self._agent.name, "the copy has no gate")
@@ -90,9 +101,8 @@ class Gate:
         return subnet
 
     def _start_agent(self, network: str, *options: str) -> AgentProcess:
-        program = ["--entrypoint=python3", self._image, "-P", "-m", "straybit_faults.gate.agent"]
-        words = [f"--network={network}", *_CONFINEMENT, *options, *program]
-        return self._agents.enter_context(closing(AgentProcess(words, self._labels)))
+        agent = start_gate_agent(self._image, network, *options, labels=self._labels)
+        return self._agents.enter_context(closing(agent))
 
     def _connect(self, agent: AgentProcess, networks: Collection[str], *aliases: str) -> None:
         places = {network: {"Aliases": list(aliases)} for network in networks}
@@ -114,6 +124,11 @@ class Gate:
                 raise TargetError(f"`may_call` names {host.name}, but {error}.") from None
             self._connect(relay, self._networks.values(), host.name)
 
+    def equip_visitor(self, requests: Iterable[protocol.Forward | protocol.StoreFile]) -> None:
+        """Give the visitor its ports and its files."""
+        for request in requests:
+            self._agent.do(request)
+
     def lookups(self) -> list[Lookup]:
         """Return the names that the copy has asked for in vain; none after `close`."""
         if self._agent.is_running:
@@ -128,6 +143,14 @@ class Gate:
     def close(self) -> None:
         """End the gate and the relays."""
         self._agents.close()
+
+
+def start_gate_agent(
+    image: str, network: str, *options: str, labels: Mapping[str, str]
+) -> AgentProcess:
+    """Start a container that takes the requests of `protocol`. `options` are for `docker run`."""
+    program = ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.gate.agent"]
+    return AgentProcess([f"--network={network}", *_CONFINEMENT, *options, *program], labels)
 
 
 def _range_options(subnet: str) -> list[str]:

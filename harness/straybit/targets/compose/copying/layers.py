@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import io
 import tarfile
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
@@ -125,6 +126,11 @@ class LayerCopy:
     def _digest_archive(self) -> Iterator[tuple[str, str]]:
         for member, content in self._stored():
             yield f"/{member.name}", _digest(content) if content else member.linkname
+
+    def count_files_below(self, points: Collection[str]) -> Counter[str]:
+        """Count its files at each of these mount points. Empty ones are left out."""
+        paths = [f"/{member.name}" for member, _ in self._stored() if member.size]
+        return Counter(filter(None, (point_around(path, points) for path in paths)))
 
     def find_traces(self, subnets: Collection[str]) -> Traces:
         """Return those among its files."""

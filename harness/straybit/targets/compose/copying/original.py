@@ -57,6 +57,23 @@ class Original:
             names += [one for one in lenders_of(services.get(name, {})) if one not in names]
         return sorted(set(names))
 
+    def with_jobs(self, services: Collection[str], *, among: Collection[str]) -> list[str]:
+        """Add those that `up` would run again: the finished ones, and all that these depend on."""
+        settings = self.model["services"]
+        stopped = (name for name, one in self.containers.items() if one.state.status == "exited")
+        finished = (
+            service_of(name) for name in stopped if not self.containers[name].state.exit_code
+        )
+        names = [
+            *services,
+            *(name for name in finished if name in self.application.model["services"]),
+        ]
+        names = [name for name in dict.fromkeys(names) if name in among]
+        for name in names:
+            needed = settings[name].get("depends_on") or ()
+            names += [other for other in needed if other in among and other not in names]
+        return sorted(names)
+
     def replicas_of(self, service: str) -> list[str]:
         """Return the names of a service's containers."""
         return [name for name in self.containers if service_of(name) == service]

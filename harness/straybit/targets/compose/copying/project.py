@@ -6,7 +6,7 @@ import json
 import secrets
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from tempfile import mkdtemp
 
@@ -23,6 +23,7 @@ from straybit.backends.containers.guardian import (
 )
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.chaos.history.visitor import names_visitor
 from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
@@ -42,13 +43,19 @@ from straybit.targets.compose.copying.model import (
 from straybit.targets.compose.copying.mounts import Source, is_in_memory
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.separation import Belongings
-from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.copying.visitor_setup import list_files, list_forwards
+from straybit.targets.compose.description.description import (
+    KEY,
+    Description,
+    description_as_written,
+)
 from straybit.targets.compose.description.reach import parse_hosts
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.private_disks import PrivateDisks, needs_of
 from straybit_faults.disk.copy_protocol import COPIED_FILE
 from straybit_faults.disk.private.protocol import DiskNeeds
 from straybit_faults.disk.traces import move_addresses
+from straybit_faults.gate.protocol import Forward, StoreFile
 
 _UNDO_KEY = "copy"
 _VOLUME_KEY = "com.docker.compose.volume"
@@ -194,7 +201,22 @@ class CopyProject:
         for service in self._services.values():
             addresses |= extra_hosts_of(service)
         self.gate.allow(parse_hosts(self._description.may_call), addresses)
+        self.gate.equip_visitor(self._list_visitors_needs())
         return seal
+
+    def _list_visitors_needs(self) -> Iterator[Forward | StoreFile]:
+        application = self._original.application
+        model = {**self._original.model, "services": self._services}
+        yield from list_forwards(model, self._original.containers)
+        if application.model.get(KEY):
+            own_file = application.description_file
+            commands = description_as_written(application.model).commands.values()
+            of_visitor = [
+                text for one in commands for name, text in one.items() if names_visitor(name)
+            ]
+            yield from list_files(
+                own_file.path.parent if own_file else application.folder, of_visitor
+            )
 
     def _depends_on_addresses(self) -> bool:
         seed = self._seed
@@ -239,7 +261,7 @@ class CopyProject:
         return {use.point for use in uses if use.service in self._services}
 
     def _write_file(self, seal: Seal | None) -> None:
-        model = CopyModel(
+        plan = CopyModel(
             original=self._original.model,
             project=self._project,
             facts={name: self._facts_of(name) for name in self._services},
@@ -248,7 +270,8 @@ class CopyProject:
             volumes=self._volumes,
             files=self._files,
             seal=seal,
-        ).build()
+        )
+        model = plan.build()
         self._file.write_text(json.dumps(model, indent=2))
         self.application = ApplicationCopy(
             self._original.application,
@@ -258,6 +281,11 @@ class CopyProject:
             gate=self.gate.id if self.gate else "",
             find_breaches=self._belongings.find_breaches,
         )
+        with_jobs = self._original.with_jobs(self.wanted, among=self._services)
+        self.application.with_jobs = with_jobs
+        whole_model = replace(plan, wanted=with_jobs).build()
+        self.application.whole_file.write_text(json.dumps(whole_model, indent=2))
+        self.application.note_volumes = self._note_anonymous_volumes
         self.application.left_out = self._concessions.left_out
         self.application.has_data = self.has_data
         self.application.originals = self._original.running if self.has_data else {}

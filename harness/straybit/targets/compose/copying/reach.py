@@ -8,6 +8,7 @@ from typing import TypeVar
 import msgspec
 
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.visitor import VISITOR, names_visitor
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import STARTED
@@ -45,8 +46,22 @@ def _bypasses_copy(application: Application, description: Description) -> bool:
     return address_variables(application.model).keys().isdisjoint(re.findall(r"\w+", command))
 
 
+def require_copy(application: Application, description: Description) -> None:
+    """Raise TargetError if a description works in place, and has what only a copy can do."""
+    if description.copy:
+        return
+    if description.prepare:
+        raise TargetError("`prepare` would change your own data. Add `copy: true` to x-straybit.")
+    for key, commands in description.commands.items():
+        if any(map(names_visitor, commands)) and VISITOR not in application.model["services"]:
+            raise TargetError(
+                f"`{key}` names the visitor, which only a copy has. Add `copy: true` to x-straybit."
+            )
+
+
 def check_reach(application: Application, description: Description, *, has_function: bool) -> None:
-    """Warn of `may_call`. Raise TargetError for traffic that would go to the original."""
+    """Warn of `may_call`. Raise TargetError for commands that would go to the original."""
+    require_copy(application, description)
     if not description.copy:
         if description.may_call:
             announce("`may_call` has no effect without `copy: true`.")
@@ -55,10 +70,10 @@ def check_reach(application: Application, description: Description, *, has_funct
         announce(describe_reach(description.may_call))
     if has_function or not _bypasses_copy(application, description):
         return
-    advice = "Run it in a service, as in `traffic: {SERVICE: COMMAND}`."
+    advice = "Run it as the visitor, whose `localhost` is the copy: `traffic: {visitor: COMMAND}`."
     if variables := [f"$${name}" for name in address_variables(application.model)]:
-        advice = (
-            f"Use its addresses, with two dollar signs: {', '.join(variables)}. "
+        advice += (
+            f" Or use the copy's addresses, with two dollar signs: {', '.join(variables)}. "
             f"For example: curl -fsS http://{variables[0]}/"
         )
     if application.summaries(*STARTED):

@@ -6,7 +6,7 @@ import secrets
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from tempfile import mkdtemp
 
@@ -15,6 +15,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError, find_engine
 from straybit.backends.containers.guardian import DockerCall, FolderRemoval, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN
+from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.targets.compose.copying.footprint import DISK_RESERVE_BYTES, MEMORY_RESERVE_BYTES
@@ -25,6 +26,7 @@ from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.sources import existing_volumes, open_sources
 from straybit.targets.compose.copying.ways_out import find_ways_out, with_borrowers
 from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.description.mounts import describe_move
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit.waiting import waiting_for
@@ -119,6 +121,22 @@ class Seed:
     def has_data(self) -> bool:
         """Whether a copy gets anything that an application which has never run would lack."""
         return bool(self.layers) or any(one.is_data and one.size for one in self.parts)
+
+    @cached_property
+    def hidden_files(self) -> list[str]:
+        """A sentence for each folder of a layer at which the compose file now has a mount."""
+        lines = []
+        for name, layer in self.layers.items():
+            service = service_of(name)
+            mounts = self.original.model["services"][service].get("volumes") or ()
+            points = [one["target"].rstrip("/") for one in mounts if one["type"] != "tmpfs"]
+            for point, count in layer.count_files_below(points).items():
+                lines.append(
+                    f"Your next `up` loses {count_of(count, 'file')}, which the copy lacks, too: "
+                    f"{point} is in the container of {service}, and the compose file now "
+                    f"has a mount there. {describe_move(service, point)}."
+                )
+        return lines
 
     def _take(self) -> None:
         original = self.original

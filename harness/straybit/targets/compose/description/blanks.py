@@ -62,4 +62,5 @@ def without_services(description: Description, services: Collection[str]) -> Des
 def is_worth_starting(rest: Description) -> bool:
     """Return whether such a description can still show damage."""
     has_pairs = bool(rest.write) == bool(rest.read) and bool(rest.put) == bool(rest.get)
-    return has_pairs and rest.traffic != BLANK_COMMAND and (rest.has_store or bool(rest.state))
+    can_see = rest.has_store or bool(rest.state or rest.callers)
+    return has_pairs and rest.traffic != BLANK_COMMAND and can_see

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import re
+import string
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Annotated
+from urllib.parse import quote, urlsplit
 
 import msgspec
 
@@ -19,27 +23,53 @@ OTHER = "other"
 """A request whose protocol does not say what it does, such as a script."""
 KINDS = ("read", "write", "publish", "fetch", "acknowledge", SUBSCRIBE, OTHER, ANY)
 
-_TARGET = re.compile(r":?(?P<port>[1-9]\d{0,4})(?P<path>/[!-~]*)?")
+_PORT_FIRST = re.compile(r":?(\d+(?:/.*)?)")
+_USUAL_PORTS = {"http": 80, "https": 443}
+_LOCALHOST = "localhost"
+
+
+@dataclass(frozen=True)
+class Page:
+    """What a GET asks a service for. `host` is the name that it sends, and not where it goes."""
+
+    port: int
+    path: str = "/"
+    host: str = _LOCALHOST
+
+    def __str__(self) -> str:
+        host = "" if self.host == _LOCALHOST else f"{self.host}:"
+        return f"{host}{self.port}{self.path}"
+
+    @classmethod
+    def parse(cls, text: str) -> Page:
+        """Read `8000/health`, `shop.test:443/`, or a URL. Raises ValueError."""
+        if match := _PORT_FIRST.fullmatch(text):
+            text = f"{_LOCALHOST}:{match[1]}"
+        url = urlsplit(text if re.match(r"\w+://", text) else f"//{text}")
+        port = url.port or _USUAL_PORTS.get(url.scheme)
+        if not (port and url.hostname and url.scheme in ("", *_USUAL_PORTS)):
+            raise ValueError(f"{text!r} has no port")
+        path = (url.path or "/") + (f"?{url.query}" if url.query else "")
+        return cls(port, quote(path, safe=string.punctuation), url.hostname.encode("idna").decode())
 
 
 class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A service of the application. It works while each store answers its kinds of `requests`.
+    """A service of the application, which must run and pass any `healthy` or `healthcheck`.
 
-    Its `healthy` or `healthcheck` may cause these, or a `get` of a port and a path: `8000/health`.
+    It must also listen on its `ports`, and answer each page of `get` as it did before.
+    Each store must answer its kinds of `requests`. An `optional` service only gets warnings.
     """
 
     requests: dict[str, tuple[str, ...]] = {}
-    get: str = ""
+    get: str | tuple[str, ...] = ""
+    ports: tuple[Annotated[int, msgspec.Meta(ge=1, le=65_535)], ...] = ()
+    optional: bool = False
 
     @property
-    def target(self) -> tuple[int, str] | None:
-        """The port and the path of `get`."""
-        match = _TARGET.fullmatch(self.get)
-        return (
-            (int(match["port"]), match["path"] or "/")
-            if match and int(match["port"]) < 2**16
-            else None
-        )
+    def pages(self) -> list[Page]:
+        """The pages of `get`. Raises ValueError."""
+        texts = [self.get] if isinstance(self.get, str) else self.get
+        return [Page.parse(text) for text in texts if text]
 
 
 def find_mistakes(
@@ -53,9 +83,11 @@ def find_mistakes(
 
 
 def _find_problems(caller: CallerSettings, stores: list[str]) -> Iterator[str]:
-    if caller.get and caller.target is None:
+    try:
+        _ = caller.pages
+    except ValueError:
         yield ".get needs a port in its container and a path, as in `get: 8000/health`."
-    if not (caller.requests and all(caller.requests.values())):
+    if not all(caller.requests.values()):
         yield f" needs the `requests` that reach a store. Write `callers: {EXAMPLE}`."
     for store, kinds in caller.requests.items():
         if store not in stores:

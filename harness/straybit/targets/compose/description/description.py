@@ -12,17 +12,19 @@ import msgspec
 
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.visitor import VISITOR, names_visitor
 from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
 from straybit.stores.settings import StoreSettings
-from straybit.targets.compose.description import backups, callers, forms, reach, stores
+from straybit.targets.compose.description import backups, callers, forms, own_data, reach, stores
 from straybit.targets.compose.description.backups import BackupSettings
 from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.description.errors import DescriptionError, shown, unknown_key
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mounts import bind_mounts_of
+from straybit.targets.compose.description.own_data import OwnDataSettings
 from straybit.targets.compose.description.source import Source
 from straybit_faults.names import suggest_alternatives
 
@@ -31,6 +33,9 @@ FOR_KEY = f"{KEY}-for"
 """In a file of its own, the key with the path of the compose file, relative to the description."""
 FILES_KEY = f"{KEY}-files"
 """In a model, the key with the paths of the files that it was read from, if they are known."""
+_FOR_VISITOR = ("prepare", "healthy", "traffic")
+_PAIR = ("write", "read")
+"""The visitor may have several of these, as in `visitor/upload`."""
 
 T = TypeVar("T")
 
@@ -82,7 +87,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `sqlite` has the path of each service's SQLite database.
     `exclude` has the tables that are not compared, with the wildcards of a shell.
     `write` has commands that store the id `$ID`, and succeed if that was acknowledged.
-    `read` has commands that print every stored id.
+    `read` has commands that print every stored id. That of the visitor may ask for only one.
     `put`, `get` and `delete` have commands that store `$VALUE` under `$KEY`, print it, remove it.
     `leader` has commands that succeed only in the leader.
     `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
@@ -96,6 +101,8 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     With `copy`, the tests run on a sealed copy of the application.
     With `may_pause`, the original may be paused for that, if it never rests.
     `may_call` has the hosts outside that the copy may call.
+    `prepare` has commands that run once on each copy: one for the visitor, or by service.
+    `own_data` has the services whose files and SQLite databases must survive.
     """
 
     reset: dict[str, str] = {}
@@ -128,6 +135,8 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     copy: bool = False
     may_pause: bool = False
     may_call: tuple[str, ...] = ()
+    prepare: str | dict[str, str] = {}
+    own_data: dict[str, OwnDataSettings] = {}
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -142,6 +151,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def commands(self) -> dict[str, Mapping[str, str]]:
         """The commands that run in containers, by their key."""
         return {
+            "prepare": {VISITOR: self.prepare} if isinstance(self.prepare, str) else self.prepare,
             "healthy": self.healthy,
             "write": self.write,
             "read": self.read,
@@ -209,6 +219,8 @@ _EXAMPLES = {
     "copy": "true",
     "may_pause": "true",
     "may_call": reach.EXAMPLE,
+    "prepare": "COMMAND",
+    "own_data": own_data.EXAMPLE,
 }
 """The form of each key's value, for error messages."""
 
@@ -223,6 +235,7 @@ _OTHER_KEYS_BY_SERVICE = (
     "copy_mounts",
     "add_volumes",
     "callers",
+    "own_data",
 )
 """The keys that name services, apart from commands and `stores`."""
 
@@ -280,10 +293,12 @@ def _combine(model: Model, overrides: Description) -> Description:
         copy_mounts=_points_by_service(in_file.copy_mounts, groups),
         add_volumes=_points_by_service(in_file.add_volumes, groups),
         callers=_by_service(in_file.callers, groups),
+        own_data=_by_service(in_file.own_data, groups),
         backups=in_file.backups,
         copy=in_file.copy,
         may_pause=in_file.may_pause or overrides.may_pause,
         may_call=in_file.may_call,
+        prepare=_by_service(in_file.commands["prepare"], groups),
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
@@ -353,6 +368,7 @@ def description_as_written(model: Model) -> Description:
     for key, value in values.items():
         if key not in types:
             raise unknown_key(KEY, [key], value, types)
+    values |= {key: {VISITOR: values[key]} for key in _PAIR if isinstance(values.get(key), str)}
     described = stores.parse_stores(values.pop("stores", None) or {})
     values = {key: forms.as_meant(value, types[key], [key]) for key, value in values.items()}
     for key, value in values.items():
@@ -384,10 +400,14 @@ def _validate_groups(
 def _validate(description: Description, model: Model) -> None:
     _validate_patterns(description)
     _require_pairs(description)
+    if VISITOR not in model["services"]:
+        _require_visitors_pairs(description)
     reach.parse_hosts(description.may_call)
     for mistake in stores.find_mistakes(description.stores, description.groups, model["services"]):
         raise mistake
     for mistake in callers.find_mistakes(description.callers, description.stores):
+        raise mistake
+    for mistake in own_data.find_mistakes(description.own_data, is_copy=description.copy):
         raise mistake
     for mistake in backups.find_mistakes(
         description.backups, [*model["services"], *description.groups]
@@ -398,7 +418,10 @@ def _validate(description: Description, model: Model) -> None:
     for key in _OTHER_KEYS_BY_SERVICE:
         names_by_key[key] = getattr(description, key)
     for key, names in names_by_key.items():
-        _require_known(names, [*model["services"], *description.groups], [key])
+        visitors = [VISITOR] if key in (*_FOR_VISITOR, *_PAIR) else []
+        if key in _PAIR and VISITOR not in model["services"]:
+            visitors += filter(names_visitor, names)
+        _require_known(names, [*model["services"], *description.groups, *visitors], [key])
     key_holders = [settings.keys_from for settings in description.s3.values() if settings.keys_from]
     _require_known(key_holders, list(model["services"]), ["s3"])
     for service, points in description.copy_mounts.items():
@@ -446,6 +469,14 @@ def _require_pairs(description: Description) -> None:
             )
     if description.delete and description.delete.keys() != description.put.keys():
         raise DescriptionError("`delete` must name the same services as `put`.", ["delete"])
+
+
+def _require_visitors_pairs(description: Description) -> None:
+    for name in filter(names_visitor, description.write.keys() ^ description.read.keys()):
+        present, missing = _PAIR if name in description.write else _PAIR[::-1]
+        raise DescriptionError(
+            f"`{present}` has {name}, so `{missing}` needs that, too.", [present]
+        )
 
 
 def _require_known(names: Iterable[str], known: Sequence[str], path: Sequence[str]) -> None:

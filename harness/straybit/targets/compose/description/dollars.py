@@ -22,7 +22,7 @@ from straybit.targets.compose.description.description import KEY, Description
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import refuse
 
-VARIABLES = ("ID", "KEY", "VALUE")
+VARIABLES = ("ID", "KEY", "VALUE", "PREPARED", "WRITTEN")
 _NEEDED = {"write": {"ID"}, "put": {"KEY", "VALUE"}, "get": {"KEY"}, "delete": {"KEY"}}
 """The variables that straybit fills in, by the key of the command."""
 
@@ -38,7 +38,7 @@ _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
 class SingleDollar:
     """The command `key` of a service or group, whose `variables` have a single dollar sign.
 
-    `owner` is empty for the `traffic` of this machine.
+    `owner` is empty for a command that stands alone, such as the `traffic` of this machine.
     """
 
     key: str

@@ -72,7 +72,7 @@ def fields_as_meant(
     for key, value in values.items():
         if key not in types:
             raise unknown_key(dotted(path), [*path, key], value, types)
-        if types[key] is str and type(value) is int:
+        if types[key] in (str, str | tuple[str, ...]) and type(value) is int:
             fields[key] = str(value)
         else:
             fields[key] = as_meant(value, types[key], [*path, key])
@@ -101,7 +101,8 @@ def _words_for(option: object) -> list[str]:
     if get_origin(option) is dict:
         return [f"a mapping in which each value is {describe_values(get_args(option)[1])}"]
     if get_origin(option) is tuple:
-        return ["a list of names"]
+        has_numbers = _without_limits(get_args(option)[0]) is int
+        return ["a list of numbers" if has_numbers else "a list of names"]
     if kind is bool:
         return ["true", "false"]
     if kind is int or kind is float:

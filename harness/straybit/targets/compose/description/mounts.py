@@ -6,6 +6,7 @@ if it finds none. The service then fails in a way of its own, or runs without it
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -65,3 +66,12 @@ def _engine_lacks(source: Path, image: str) -> bool:
         return bool(ask_docker([*run, "/mounted", "-maxdepth", "0", "-type", "d", "-empty"]))
     except EngineError as error:
         return "source path does not exist" in error.reason
+
+
+def describe_move(service: str, folder: str) -> str:
+    """Say how the files in a container's folder get into a new volume there."""
+    place = shlex.quote(f"{service}:{folder}")
+    return (
+        f"Run `docker compose cp -a {place} saved` before the next `up`, "
+        f"and `docker compose cp -a saved/. {place}` after it"
+    )

@@ -22,6 +22,7 @@ from straybit.backends.containers.engine import (
 )
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.errors import UnsupportedError
+from straybit_faults.disk.census_protocol import CensusRequest
 from straybit_faults.disk.copy_protocol import CopyRequest
 from straybit_faults.disk.drill_protocol import DrillRequest
 from straybit_faults.disk.private.protocol import PrivateRequest
@@ -29,7 +30,7 @@ from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES, DiskReply, DiskRequ
 from straybit_faults.gate.protocol import GateRequest
 
 T = TypeVar("T")
-_Request = DiskRequest | PrivateRequest | CopyRequest | DrillRequest | GateRequest
+_Request = DiskRequest | PrivateRequest | CopyRequest | DrillRequest | GateRequest | CensusRequest
 
 AGENT = "straybit.disk-agent"
 """The label of the agent's container."""

@@ -1,162 +1,170 @@
-"""Find a way to tell that each service of the application works with its stores."""
+"""Find the best way to tell that each service of the application works."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from functools import partial
 
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.attach.trial_links import ComposeLinks
-from straybit.targets.compose.callers.requests import SETTLE_S
-from straybit.targets.compose.callers.traffic import CallerTraffic, why_get_fails
+from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.containers.health import ContainerHealth
-from straybit.targets.compose.description.callers import ANY, KINDS, SUBSCRIBE
+from straybit.targets.compose.description.callers import Page
+from straybit.targets.compose.description.links import ports_of
 from straybit.targets.compose.drafting.neighbours import Neighbours
+from straybit.targets.compose.drafting.page_search import PageSearch, Visit
 from straybit.targets.compose.drafting.seen import TriedCaller, TriedStore
-from straybit.targets.compose.network.traffic import link_ends
+from straybit.targets.compose.drafting.store_use import MayWriteError, StoreUse
 from straybit.targets.compose.session import Say
 
-PERIOD_S = 6.0
-"""A kind of request is routine if it succeeds in each of two such periods."""
-START_S = 20.0
+RECONNECT_S = 20.0
 """How long a restarted service may take to connect."""
-TELLING_CHECKS = 3
-"""A check must reach the store this often in a row. Once may be luck, or fill a cache."""
-PATHS = ("/health", "/healthz", "/ready", "/")
-
-_Requests = dict[str, set[str]]
-"""Kinds, by the first node of each store."""
-
-
-class _MayWriteError(Exception):
-    """A GET has caused something other than reads."""
+FIRST_RANDOM_PORT = 32_768
+"""Linux chooses one from here on for a server that names none."""
 
 
 class CallerTryout:
-    """It needs the recording of all links since attaching. Methods raise BackendError."""
+    """Tries the services with these `names`. Methods raise BackendError and ProxyError.
+
+    It needs the recording of all links since attaching.
+    """
 
     def __init__(
-        self, neighbours: Neighbours, stores: Sequence[TriedStore], links: ComposeLinks, say: Say
+        self,
+        neighbours: Neighbours,
+        names: Sequence[str],
+        stores: Sequence[TriedStore],
+        *,
+        links: ComposeLinks,
+        say: Say,
     ) -> None:
         self._neighbours = neighbours
         self._services = neighbours.services
+        self._names = names
         self._say = say
-        self._ways: Mapping[str, Collection[str]] = {
-            store.settings.nodes[0]: (*store.settings.nodes, *store.settings.proxies)
-            for store in stores
-        }
-        self._callees = {service for way in self._ways.values() for service in way}
-        fronts = {service for store in stores for service in store.fronts}
-        others = (name for name in neighbours.names if name not in fronts)
-        self._names = [name for name in others if neighbours.may_call(name, self._callees | fronts)]
-        self._traffic = CallerTraffic(self._services, links.server, self._names)
-        self._links = links
+        self._use = StoreUse(neighbours, names, stores, links)
         self._writers: dict[str, str] = {}
-        """The GET after which each service has got no other."""
+        """In place, the GET after which each service has got no other."""
 
     def run(self) -> dict[str, TriedCaller]:
-        """Try each service, and once more after a restart if attaching may have broken it."""
-        if not self._names:
-            return {}
-        for link, proxy in self._links.server.proxies().items():
-            if link_ends(link)[0] in self._names and not proxy.toxics:  # it was still unused
-                self._links.observe(link)
-                self._links.server.cut(link)
-        self._say(f"Watching the requests of {', '.join(self._names)} for {2 * PERIOD_S:g} s.")
-        tried = self._try_all(self._names)
-        neighbours = self._neighbours
-        if broken := [name for name in self._names if self._has_lost_store(name, tried[name])]:
+        """Try each service, and once more after a restart if attaching may have broken any."""
+        self._use.record()
+        tried = self._try_all()
+        names = (name for name in self._names if name not in self._writers)
+        if broken := list(filter(self._use.has_lost_store, names)):
             for name in broken:
                 self._services.restart_fragile(name)
-            LIVE.wait_until(
-                lambda: all(neighbours.is_connected(name, self._callees) for name in broken),
-                START_S,
-            )
-            tried |= self._try_all(broken)
-        return tried
+            LIVE.wait_until(lambda: all(map(self._use.is_connected, broken)), RECONNECT_S)
+            tried = self._try_all()
+        self._services.forget_finished()
+        running = {name: one for name, one in tried.items() if name in self._services.names}
+        return {name: self._with_role(name, running) for name in running}
 
-    def _has_lost_store(self, name: str, tried: TriedCaller) -> bool:
-        neighbours = self._neighbours
-        return name not in self._writers and any(
-            neighbours.has_called(name, way) and not neighbours.is_connected(name, way)
-            for store, way in self._ways.items()
-            if store not in tried.requests
-        )
-
-    def _try_all(self, names: Sequence[str]) -> dict[str, TriedCaller]:
-        periods = []
-        for _ in range(2):
-            began = LIVE.now()
-            LIVE.pause(PERIOD_S)
-            periods.append({name: self._working(name, began, LIVE.now()) for name in names})
-        return {name: self._try(name, _common([one[name] for one in periods])) for name in names}
-
-    def _working(self, name: str, since: float, until: float) -> _Requests:
-        traffic = self._traffic
-        log, caller = traffic.read(), traffic.node_of(name)
+    def _try_all(self) -> dict[str, TriedCaller]:
+        """The ways in come first, so that their pages are the ones that reach the stores."""
+        self._use.watch(self._say)
+        names = [name for name in self._names if self._services.running(name)]
+        health = ContainerHealth(self._services)
+        for name in filter(health.has_command, names):
+            self._use.try_health(name, health)
+        in_order = sorted(names, key=lambda name: not self._client.published_ports(name))
+        pages = {name: self._find_pages(name) for name in in_order}
         return {
-            store: log.working_kinds(caller, traffic.nodes_of(way), since=since, until=until)
-            for store, way in self._ways.items()
+            name: TriedCaller(
+                requests=self._use.requests_of(name),
+                pages=tuple(map(str, pages[name])),
+                ports=self._lasting_ports(name),
+                has_healthcheck=health.has_command(name),
+                address=self._address_of(name, pages[name]),
+                unchecked=self._use.unchecked_stores(name),
+                why_unchecked=self._writers.get(name, ""),
+            )
+            for name in names
         }
 
-    def _try(self, name: str, routine: _Requests) -> TriedCaller:
-        """A library pings by itself, so that only counts as the effect of a check."""
-        routine = {store: kinds - {ANY} for store, kinds in routine.items()}
-        quiet = [store for store, kinds in routine.items() if kinds <= {SUBSCRIBE}]
-        is_busy = len(quiet) < len(routine)
+    @property
+    def _client(self) -> PageClient:
+        return self._neighbours.pages
+
+    def _lasting_ports(self, name: str) -> tuple[int, ...]:
+        declared = ports_of(self._services.application.model["services"][name])
+        listening = self._neighbours.ports_of(name)
+        return tuple(port for port in listening if port < FIRST_RANDOM_PORT or port in declared)
+
+    # -- pages -------------------------------------------------------------------------------------
+
+    def _address_of(self, name: str, pages: Sequence[Page]) -> str:
+        published = self._client.published_ports(name)
+        for port in (page.port for page in pages if page.port in published):
+            scheme = "https" if self._client.speaks_tls(name, port) else "http"
+            return f"{scheme}://localhost:{published[port]}"
+        return ""
+
+    def _find_pages(self, name: str) -> list[Page]:
+        is_copy = self._services.copy is not None
+        if not (is_copy or self._use.can_see_writes(name)) or name in self._writers:
+            return []
+        ports = [
+            one for one in self._lasting_ports(name) if self._neighbours.speaks_http(name, one)
+        ]
+        published = self._client.published_ports(name)
+        guard = None if is_copy else partial(self._use.require_reads, name)
+        search = PageSearch(self._client, name, ports, guard)
+        chosen: list[Visit] = []
         try:
-            for get, check in self._checks_of(name, is_busy=is_busy) if quiet else ():
-                caused = self._caused_by(name, check, get)
-                if any(caused.get(store) for store in quiet):
-                    requests = routine | {store: routine[store] | caused[store] for store in quiet}
-                    return TriedCaller(_as_drafted(requests), get)
-        except _MayWriteError as error:
+            for port in sorted(ports, key=lambda port: port not in published):
+                is_wanted = is_copy and (port in published or not chosen)
+                chosen += self._choose(search, port, needs_success=is_wanted, earlier=chosen)
+        except MayWriteError as error:
             self._writers[name] = str(error)
-        reason = "it sends no routine requests, and no `healthcheck` or GET reached a store"
-        return TriedCaller(_as_drafted(routine), why_untested=self._writers.get(name, reason))
+        return [visit.page for visit in chosen]
 
-    def _checks_of(self, name: str, *, is_busy: bool) -> Iterator[tuple[str, Callable[[], str]]]:
-        """Among the requests of a busy service, nobody can tell those of a GET."""
-        health = ContainerHealth(self._services)
-        if health.has_command(name):
-            yield "", partial(health.describe_failure, name)
-        for port in () if is_busy else self._neighbours.ports_of(name):
-            for path in PATHS if self._neighbours.speaks_http(name, port) else ():
-                yield f"{port}{path}", partial(why_get_fails, self._services, name, port, path)
+    def _choose(
+        self, search: PageSearch, port: int, *, needs_success: bool, earlier: Collection[Visit]
+    ) -> list[Visit]:
+        """Take the front page, one with content, and those that reach a store as no other does."""
+        name = search.service
+        chosen: list[Visit] = []
+        refusals: list[Visit] = []
+        visits = search.walk(port)
+        while needs_success or self._use.has_unreached_store(name):
+            if (visit := next(visits, None)) is None:
+                break
+            if visit.page in (one.page for one in earlier):
+                needs_success &= not visit.is_success
+                continue
+            is_front = visit.page == Page(port) and not visit.answer.is_refusal
+            is_wanted = needs_success and (is_front or visit.is_success)
+            if self._use.add_causes(name, visit.periods) or is_wanted:
+                chosen.append(visit)
+                needs_success &= not visit.is_success
+            elif visit.answer.is_refusal:
+                refusals.append(visit)
+        # Behind a proxy, even "not found" shows that the service which says so is there.
+        is_way_in = port in self._client.published_ports(name) and needs_success
+        return chosen or (refusals[:1] if is_way_in and not earlier else [])
 
-    def _caused_by(self, name: str, check: Callable[[], str], get: str) -> _Requests:
-        """The first run may meet a connection that attaching has closed, or open a new one."""
-        runs: list[_Requests] = []
-        for number in range(1 + TELLING_CHECKS):
-            began = LIVE.now()
-            failure = check()
-            ended = LIVE.now()
-            LIVE.pause(1.5 * SETTLE_S)
-            working = self._working(name, began, ended)
-            if get:
-                self._require_only_reads(name, get, since=began)
-            if number and (failure or not any(ANY in kinds for kinds in working.values())):
-                return {}
-            runs.append({store: kinds - {SUBSCRIBE} for store, kinds in working.items()})
-        return _common(runs[1:])
+    # -- who is needed -----------------------------------------------------------------------------
 
-    def _require_only_reads(self, name: str, get: str, *, since: float) -> None:
-        requests = self._traffic.read().requests(self._traffic.node_of(name), since=since)
-        if any(one.kind not in ("read", ANY) or one.is_opaque for one in requests):
-            raise _MayWriteError(f"a GET of {get} may have changed data, so it is not repeated")
+    def _with_role(self, name: str, tried: dict[str, TriedCaller]) -> TriedCaller:
+        ways_in = [other for other in tried if self._client.published_ports(other)]
+        is_console = self._is_like_console(name, tried[name])
+        has_other_way = any(not self._is_like_console(other, tried[other]) for other in ways_in)
+        return replace(tried[name], is_optional=is_console and has_other_way)
 
-
-def _common(runs: Sequence[_Requests]) -> _Requests:
-    return {store: set.intersection(*(run[store] for run in runs)) for store in runs[0]}
-
-
-def _as_drafted(requests: _Requests) -> dict[str, tuple[str, ...]]:
-    """Leave out the kinds that another one implies."""
-    drafted = {}
-    for store, kinds in requests.items():
-        implied = {ANY} if kinds - {ANY, SUBSCRIBE} else set()
-        if "fetch" in kinds:
-            implied.add(SUBSCRIBE)
-        if kinds:
-            drafted[store] = tuple(kind for kind in KINDS if kind in kinds - implied)
-    return drafted
+    def _is_like_console(self, name: str, tried: TriedCaller) -> bool:
+        """Somebody else's program without a policy or data, which waits for a visitor to log in."""
+        neighbours = self._neighbours
+        service = self._services.application.model["services"][name]
+        details = self._services.details[name]
+        lasting = (mount for mount in details.mounts if not ANONYMOUS_NAME.fullmatch(mount.name))
+        has_data = any(mount.is_writable for mount in lasting)
+        has_policy = details.host_config.restart_policy.is_set
+        if has_policy or has_data or service.get("build") or not self._client.published_ports(name):
+            return False
+        everybody = self._services.application.model["services"]
+        is_called = any(neighbours.may_call(other, [name]) for other in everybody)
+        is_idle = not (tried.requests or neighbours.has_called(name, everybody))
+        return is_idle and not is_called and not neighbours.may_call(name, self._names)

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import json
-import re
+import itertools
 import textwrap
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -17,15 +16,16 @@ from straybit.stores.own_data.contents import DatasetReader
 from straybit.stores.own_data.weakest import as_drafted, copy_weakest, without_auto
 from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
 from straybit.targets.compose.description.description import FOR_KEY, KEY, S3Settings
+from straybit.targets.compose.drafting.caller_draft import CallerDraft
 from straybit.targets.compose.drafting.seen import (
     SeenApplication,
     SeenCluster,
     TriedCommand,
     TriedStore,
 )
+from straybit.targets.compose.drafting.yaml_text import comment, scalar, sequence
 
 UNKNOWN_GROUP = "peers"
-COMMENT_WIDTH = 94
 MIXED_COMMANDS = ("put", "get", "delete")
 
 _HEAD = "# What straybit knows about your services. As in a compose file, $$ is a dollar sign."
@@ -54,12 +54,12 @@ _STORES_PURPOSE = (
     "looked up in the node's container. Make the settings with a comment match your application."
 )
 _PROXIES_PURPOSE = "Some writes go through these ports. Remove one that is only meant for reads."
-_CALLERS_PURPOSE = (
-    "After each fault, a store must answer these requests of your services again. Their "
-    "`healthcheck` must pass, too, and any `get`."
-)
 _OWN_DATA_PURPOSE = (
     "Reads your data before and after each trial. To leave a cache out: exempt: [NAME]"
+)
+_FILES_PURPOSE = (
+    "Their files and SQLite must survive each trial, and so must the rows that they do not delete "
+    "themselves. To leave a folder out: {exempt: [/app/cache]}"
 )
 _BACKUPS_PURPOSE = (
     "To test that your backup restores, remove the `#` below, put in your own commands, and mount "
@@ -68,7 +68,6 @@ _BACKUPS_PURPOSE = (
 _UNKNOWN_BACKUP = BackupFacts(backup=BLANK_COMMAND, restore=BLANK_COMMAND)
 _DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
 """The commands whose work a driver does."""
-_PLAIN_SCALAR = re.compile(r"(?!(?:true|false|null)$)[a-z][\w.-]*", re.IGNORECASE | re.ASCII)
 
 
 @dataclass(frozen=True)
@@ -105,6 +104,10 @@ class DescriptionDraft:
                 self._add_checks(cluster.store)
         for key in self._entries.keys() & self._taken:
             self._entries[key] = {}
+        stores = {
+            name: one.settings for name, one in self._stores.items()
+        } | seen.description.stores
+        self.callers = CallerDraft(seen, {one.nodes[0]: name for name, one in stores.items()})
 
     def _add_checks(self, store: KnownStore) -> None:
         """Two stores may use one name for different lines. The later one then gets a prefix."""
@@ -177,6 +180,7 @@ class DescriptionDraft:
         """Return the services that have a driver or a command for this key, and no blank."""
         own = self._seen.description.commands[key]
         services = {service for service, text in own.items() if text != BLANK_COMMAND}
+        services.intersection_update(self._seen.services)  # not the visitor
         for store in self._seen.stores if key in _DRIVEN_KEYS else ():
             if not store.error and (store.has_leader or key != "leader"):
                 services.update(store.settings.nodes)
@@ -224,7 +228,9 @@ class DescriptionDraft:
     @property
     def _needs_traffic(self) -> bool:
         seen = self._seen
-        has_probes = seen.clusters or seen.balancer or seen.description.healthy
+        has_probes = (
+            seen.clusters or seen.balancer or seen.description.healthy or seen.checked_callers
+        )
         return bool(seen.calls) and not has_probes and "traffic" not in self._taken
 
     def _by_group(self, entries: Mapping[str, _Entry]) -> dict[str, _Entry]:
@@ -247,10 +253,13 @@ class DescriptionDraft:
             "copy": self._copy_lines(),
             "may_pause": self._pause_lines(),
             "stores": self._store_lines(),
-            "callers": self._caller_lines(),
+            "callers": self.callers.lines(),
+            "prepare": self.callers.visitor_lines(),
+            "own_data": self._own_data_lines(),
             "groups": self._group_lines(),
             "s3": self._s3_lines(),
             **{key: self._command_lines(key) for key in self._entries},
+            "write": itertools.chain(self._command_lines("write"), self._pair_lines()),
             "checks": self._check_lines(),
             "backups": self._backup_lines(),
             "copy_mounts": self._mount_lines(),
@@ -259,46 +268,27 @@ class DescriptionDraft:
         }
         blocks = ["\n".join(lines) for key, lines in sections.items() if key not in self._taken]
         body = textwrap.indent("\n\n".join(filter(None, blocks)), "  ")
-        return f"{_HEAD}\n{FOR_KEY}: {_scalar(compose_file)}\n\n{KEY}:\n{body}\n"
+        return f"{_HEAD}\n{FOR_KEY}: {scalar(compose_file)}\n\n{KEY}:\n{body}\n"
 
     def _store_lines(self) -> Iterator[str]:
         if self._stores:
-            yield from _comment(_STORES_PURPOSE)
+            yield from comment(_STORES_PURPOSE)
             yield "stores:"
         for name, store in self._stores.items():
-            yield from _comment(store.error, indent="  ")
-            yield f"  {_scalar(name)}:"
+            yield from comment(store.error, indent="  ")
+            yield f"  {scalar(name)}:"
             yield from (f"    {line}" for line in _setting_lines(store))
 
-    def _caller_lines(self) -> Iterator[str]:
-        names = {store.settings.nodes[0]: name for name, store in self._stores.items()}
-        if callers := {name: one for name, one in self._seen.callers.items() if one.requests}:
-            yield from _comment(_CALLERS_PURPOSE)
-            yield "callers:"
-        for service, caller in callers.items():
-            pairs = (
-                f"{_scalar(names[node])}: {_sequence(kinds)}"
-                for node, kinds in caller.requests.items()
-            )
-            yield f"  {_scalar(service)}:"
-            yield f"    requests: {{{', '.join(pairs)}}}"
-            if caller.get:
-                yield f"    get: {_scalar(caller.get)}"
-        yield from (f"# {line}" for line in self.untested_callers())
+    def _pair_lines(self) -> Iterable[str]:
+        return () if self._entries["write"] else self.callers.write_lines()
 
-    def untested_callers(self) -> Iterator[str]:
-        """Yield lines about the services without a check, and about how to give them one."""
-        untested = {name: one for name, one in self._seen.callers.items() if not one.requests}
-        for service, caller in untested.items():
-            yield f"{service} is not tested: {caller.why_untested}."
-        if not untested:
-            return
-        service, store = _scalar(min(untested)), _scalar(next(iter(self._stores)))
-        yield "To test it, name a request that reaches the store, in the description:"
-        yield f"  callers: {{{service}: {{get: 8000/orders, requests: {{{store}: [read]}}}}}}"
-        yield "To check the data that passes through it, too, add your own commands:"
-        yield f"  write: {{{service}: 'curl -fsS -d id=$$ID localhost:8000/orders'}}"
-        yield f"  read: {{{service}: 'curl -fsS localhost:8000/orders'}}"
+    def _own_data_lines(self) -> Iterator[str]:
+        callers = self._seen.drafted_callers
+        needed = [service for service, caller in callers.items() if not caller.is_optional]
+        if needed and self._seen.description.copy:
+            yield from comment(_FILES_PURPOSE)
+            yield "own_data:"
+            yield from (f"  {scalar(service)}: {{}}" for service in needed)
 
     def _group_lines(self) -> Iterator[str]:
         """A store is a group by itself."""
@@ -307,7 +297,7 @@ class DescriptionDraft:
         if groups:
             yield "groups:"
         for name, members in groups.items():
-            yield f"  {_scalar(name)}: {_sequence(members)}"
+            yield f"  {scalar(name)}: {sequence(members)}"
 
     def _s3_lines(self) -> Iterator[str]:
         if self._seen.s3:
@@ -315,11 +305,11 @@ class DescriptionDraft:
             yield "s3:"
         defaults = S3Settings()
         for service, endpoint in self._seen.s3.items():
-            yield from _comment(endpoint.error, indent="  ")
-            yield f"  {_scalar(service)}:"
+            yield from comment(endpoint.error, indent="  ")
+            yield f"  {scalar(service)}:"
             for name, value in msgspec.structs.asdict(endpoint.settings).items():
                 if value != getattr(defaults, name):
-                    yield f"    {name}: {_scalar(value)}"
+                    yield f"    {name}: {scalar(value)}"
 
     def _command_lines(self, key: str) -> Iterator[str]:
         entries = self._by_group(self._entries[key])
@@ -332,8 +322,8 @@ class DescriptionDraft:
             yield from self._optional_leader_lines()
         if not entries:
             return
-        for comment in dict.fromkeys([_PURPOSES[key], *(entry.note for entry in entries.values())]):
-            yield from _comment(comment)
+        for remark in dict.fromkeys([_PURPOSES[key], *(entry.note for entry in entries.values())]):
+            yield from comment(remark)
         if key in MIXED_COMMANDS:
             yield from _optional_lines(key, entries)
         else:
@@ -343,7 +333,7 @@ class DescriptionDraft:
         for name, entry in self._by_group(self._entries["write"]).items():
             if entry is _UNKNOWN:
                 yield "# Optional: a command that succeeds only in the leader, for tests to aim at."
-                yield f"# leader: {{{_scalar(name)}: {BLANK_COMMAND}}}"
+                yield f"# leader: {{{scalar(name)}: {BLANK_COMMAND}}}"
                 return
 
     def _check_lines(self) -> Iterator[str]:
@@ -351,7 +341,7 @@ class DescriptionDraft:
             yield "# What a node logs when it rejects a message or a file: regular expressions."
             yield "checks:"
             for name, pattern in self.checks.items():
-                yield f"  {name}: {_scalar(pattern)}"
+                yield f"  {name}: {scalar(pattern)}"
         elif self._seen.clusters and "only_checks" not in self._taken:
             yield "# Nodes warn about each other all the time, so no log line counts as a detection"
             yield "# until you name it under `checks`. Tests show the lines that could be one."
@@ -361,10 +351,10 @@ class DescriptionDraft:
         """Yield only comments: a user's script may prune old backups, so `init` runs none."""
         if not (stores := self.without_backups()):
             return
-        yield from _comment(_BACKUPS_PURPOSE)
+        yield from comment(_BACKUPS_PURPOSE)
         nodes = {service for cluster in self._seen.known for service in cluster.services}
-        if jobs := [_scalar(name) for name in self._seen.backup_jobs if name not in nodes]:
-            yield from _comment(
+        if jobs := [scalar(name) for name in self._seen.backup_jobs if name not in nodes]:
+            yield from comment(
                 f"Your backup job may be {' or '.join(jobs)}. "
                 f"To run a command there, write backup: {{{jobs[0]}: {BLANK_COMMAND}}}"
             )
@@ -376,7 +366,7 @@ class DescriptionDraft:
                 "restore_files": facts.restore_files,
                 "restore": facts.restore,
             }
-            yield f"#   {_scalar(name)}:"
+            yield f"#   {scalar(name)}:"
             yield "#     folder: /backups"
             for key, script in scripts.items():
                 if script:
@@ -398,7 +388,7 @@ class DescriptionDraft:
             yield "# they run on copies, which the tests of disks need."
             yield "copy_mounts:"
         for service, points in self._seen.copy_mounts.items():
-            yield f"  {_scalar(service)}: {_sequence(points)}"
+            yield f"  {scalar(service)}: {sequence(points)}"
 
     def _volume_lines(self) -> Iterator[str]:
         if self._seen.add_volumes:
@@ -406,7 +396,7 @@ class DescriptionDraft:
             yield "# they get temporary ones, which the tests of disks need."
             yield "add_volumes:"
         for service, points in self._seen.add_volumes.items():
-            yield f"  {_scalar(service)}: {_sequence(points)}"
+            yield f"  {scalar(service)}: {sequence(points)}"
 
     def _permission_lines(self) -> Iterator[str]:
         seen = self._seen
@@ -414,7 +404,7 @@ class DescriptionDraft:
             yield "# Faults of disks end with a rollback of these services' volumes, which discards"
             yield "# whatever was written during the test. To allow that, remove the next `#`."
             yield "# straybit needs no permission for volumes that it has created itself."
-            yield f"# may_restore: {_sequence(self._seen.with_volumes)}"
+            yield f"# may_restore: {sequence(self._seen.with_volumes)}"
 
 
 def _setting_lines(store: TriedStore) -> Iterator[str]:
@@ -425,20 +415,20 @@ def _setting_lines(store: TriedStore) -> Iterator[str]:
     values["check_own_data"] = values.pop("check_own_data")  # its comment reads best at the end
     for name, value in values.items():
         if name in settings.followers:
-            yield from _comment(_explain_auto(store, name))
+            yield from comment(_explain_auto(store, name))
         if name == "proxies" and value:
-            yield from _comment(_PROXIES_PURPOSE)
+            yield from comment(_PROXIES_PURPOSE)
         if name == "check_own_data" and value:
-            yield from _comment(_OWN_DATA_PURPOSE)
+            yield from comment(_OWN_DATA_PURPOSE)
         if choices := settings.durability.get(name):
-            yield f"{name}: {_scalar(value)}  # {choices}"
+            yield f"{name}: {scalar(value)}  # {choices}"
         elif isinstance(value, tuple) and value:
-            yield f"{name}: {_sequence(value)}"
+            yield f"{name}: {sequence(value)}"
         elif isinstance(value, dict) and value:
-            pairs = (f"{_scalar(service)}: {port}" for service, port in value.items())
+            pairs = (f"{scalar(service)}: {port}" for service, port in value.items())
             yield f"{name}: {{{', '.join(pairs)}}}"
         elif value not in (None, defaults[name]):
-            yield f"{name}: {_scalar(value)}"
+            yield f"{name}: {scalar(value)}"
 
 
 def _explain_auto(store: TriedStore, name: str) -> str:
@@ -446,7 +436,7 @@ def _explain_auto(store: TriedStore, name: str) -> str:
         return ""
     count = len(survey.nodes)
     copied = copy_weakest(store.settings, survey.datasets, node_count=count, stops_all=True)
-    value = _scalar(getattr(without_auto(store.settings, copied, count), name))
+    value = scalar(getattr(without_auto(store.settings, copied, count), name))
     origin = f"as for {copied[name].origin}" if name in copied else "the default, as you have none"
     return f"auto follows your weakest data. Now that is {value}, {origin}."
 
@@ -461,42 +451,25 @@ def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
     yield f"{key}:"
     for name, entry in entries.items():
         if entry.command.error:
-            yield from _comment(entry.command.error, indent="  ")
+            yield from comment(entry.command.error, indent="  ")
             yield from (f"  #   {line}" for line in _escaped_lines(entry.command.text))
-            yield f"  {_scalar(name)}: {BLANK_COMMAND}"
+            yield f"  {scalar(name)}: {BLANK_COMMAND}"
         else:
             yield from _script_lines(name, entry.command.text)
 
 
 def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
     """Yield a key as a comment, which shows where its commands go."""
-    yield from _comment(f"Optional, and left out: {_UNKNOWN.command.error}")
+    yield from comment(f"Optional, and left out: {_UNKNOWN.command.error}")
     yield f"# {key}:"
     for name in entries:
         yield from (f"# {line}" for line in _script_lines(name, BLANK_COMMAND))
 
 
 def _script_lines(name: str, script: str) -> Iterator[str]:
-    yield f"  {_scalar(name)}: |-"
+    yield f"  {scalar(name)}: |-"
     yield from (f"    {line}" for line in _escaped_lines(script))
 
 
 def _escaped_lines(script: str) -> list[str]:
     return script.replace("$", "$$").splitlines()
-
-
-def _scalar(value: str | int) -> str:
-    """Return a value as compose must find it in a file."""
-    if isinstance(value, str) and _PLAIN_SCALAR.fullmatch(value):
-        return value
-    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
-
-
-def _sequence(names: Iterable[str]) -> str:
-    return f"[{', '.join(map(_scalar, names))}]"
-
-
-def _comment(text: str, *, indent: str = "") -> Iterator[str]:
-    printable = "".join(char if char.isprintable() else " " for char in text)
-    for line in textwrap.wrap(printable, COMMENT_WIDTH):
-        yield f"{indent}# {line}"

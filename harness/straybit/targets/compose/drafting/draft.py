@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Iterable, Sequence
+from functools import cached_property
 
 from msgspec.structs import replace
 
@@ -26,6 +27,8 @@ from straybit_faults.wire import FieldClass
 CRC_CHECK = "gossip-crc"
 """The name that the manual teaches for the check of gossip."""
 KILL_S = 2
+KILL_WITH_CALLERS_S = 8
+"""Many clients retry for a few seconds, and then give up for good."""
 PARTITION_S = 15
 LEASE_MARGIN_S = 5
 MIN_FAILOVER_NODES = 3
@@ -52,6 +55,7 @@ class SuiteDraft:
         self.omissions: list[str] = []
 
         self._add_upload()
+        self._add_whole_application()
         for cluster in seen.clusters:
             if seen.is_coordinator(cluster):
                 continue
@@ -90,7 +94,8 @@ class SuiteDraft:
         imports = "import pytest\n\n" if "pytest." in tests else ""
         faults = ", ".join(name for name in templates.FAULTS if re.search(rf"\b{name}[(\]]", tests))
         head = f"{templates.HEAD}\n{imports}from straybit import {faults}\n"
-        body = "\n".join(filter(None, [*early, self._backups_comment(imports), *late]))
+        parts = [*early, self._image_comment(), self._backups_comment(imports), *late]
+        body = "\n".join(filter(None, parts))
         return f"{head}{self._omissions_source()}\n{body}"
 
     def _functions(self, chosen: Iterable[str]) -> list[str]:
@@ -118,6 +123,16 @@ class SuiteDraft:
         source += "".join(functions).replace("\n\n\n", "\n\n")
         lines = "".join(f"# {line}".rstrip() + "\n" for line in source.splitlines())
         return templates.WITHOUT_BACKUPS.format(lines=lines)
+
+    def _image_comment(self) -> str:
+        """The service that most likely migrates the data is one that uses a store."""
+        seen = self._seen
+        if not (self._is_tested_as_a_whole and seen.ways_in):
+            return ""
+        stores = {service for cluster in seen.known for service in cluster.services}
+        users = {caller for caller, callee in seen.calls if callee in stores}
+        service = min(seen.checked_callers, key=lambda name: name not in users)
+        return templates.NEXT_IMAGE.format(service=json.dumps(service))
 
     def _omissions_source(self) -> str:
         texts = (json.dumps(gate.mask(line), ensure_ascii=False) for line in self.omissions)
@@ -160,6 +175,52 @@ class SuiteDraft:
             return f'trial.expect_detected(by="{check}")'
         return _NO_KNOWN_LINE
 
+    # -- the whole application ---------------------------------------------------------------------
+
+    @cached_property
+    def _is_tested_as_a_whole(self) -> bool:
+        """If it is only stores without a policy, their own tests ask the same."""
+        seen = self._seen
+        has_probes = bool(seen.clusters or seen.description.healthy or seen.with_healthcheck)
+        return seen.description.copy and bool(
+            seen.checked_callers or (has_probes and seen.with_policy)
+        )
+
+    def _add_whole_application(self) -> None:
+        seen = self._seen
+        if not self._is_tested_as_a_whole:
+            if seen.checked_callers:
+                self.omissions.append("No test of a reboot or an update: those need a copy.")
+            return
+        has_workload = seen.s3 or self._description.services_with("write")
+        reboot = templates.REBOOT_WITH_STORES_TEST if has_workload else templates.REBOOT_TEST
+        for template in (reboot, templates.WHOLE_DOWN_TEST):
+            self._tests[template].append(("", {}))
+        for service in seen.checked_callers:
+            if service in seen.callees:
+                self._add(
+                    templates.UPDATE_TEST, SeenCluster((service,)), service=json.dumps(service)
+                )
+
+        self._add_writes()
+
+    def _add_writes(self) -> None:
+        """These run once the description has the visitor's `write` and `read`."""
+        seen = self._seen
+        if not seen.ways_in:
+            return
+        for service in seen.checked_callers:
+            subject, name = SeenCluster((service,)), json.dumps(service)
+            if service not in seen.unkillable:
+                self._add(templates.SERVICE_KILL_TEST, subject, service=name)
+            if service in seen.with_volumes:
+                self._add(templates.FULL_DISK_TEST, subject, service=name)
+        for worker, cluster in seen.queues():
+            store = self._description.group_of(cluster.services) or cluster.services[0]
+            if not (self._why_unstoppable(cluster) or worker in seen.unkillable):
+                values = {"worker": json.dumps(worker), "store": json.dumps(store)}
+                self._add(templates.QUEUE_TEST, cluster, f"for {worker}", **values)
+
     # -- nodes and disks ---------------------------------------------------------------------------
 
     def _add_for_others(self) -> None:
@@ -172,12 +233,15 @@ class SuiteDraft:
             self._add_disk_faults(SeenCluster(tuple(others)))
         if seen.clusters:
             services = set(map(service_of, seen.nodes))
-            if unknown := sorted(services.difference(in_clusters, seen.s3, [TEST])):
+            rebooted = seen.checked_callers if self._is_tested_as_a_whole else ()
+            if unknown := sorted(services.difference(in_clusters, seen.s3, rebooted, [TEST])):
                 self._omit("a kill or a partition", SeenCluster(tuple(unknown)), _UNKNOWN)
         elif seen.calls:
             _, callee = seen.calls[-1]
             self._add_outages(SeenCluster((callee,)), has_peers=False)
-        else:
+        elif seen.checked_callers and not self._is_tested_as_a_whole:
+            self._add_outages(SeenCluster((seen.checked_callers[0],)), has_peers=False)
+        elif not seen.checked_callers:
             self.omissions.append("No test of a kill or a partition: no services talked.")
 
     def _add_backups(self) -> None:
@@ -201,11 +265,13 @@ class SuiteDraft:
         if refusals := [seen.unkillable[name] for name in victims if name in seen.unkillable]:
             self._omit("a kill", cluster, refusals[0])
         else:
-            wait = templates.AWAIT_SUCCESSOR if fails_over else f"trial.watch({KILL_S})"
+            wait = self._wait_after_kill(fails_over=bool(fails_over))
             outages[templates.KILL_TEST] = {"fault": "Kill(node)", "wait": wait}
 
         if is_alone:
             self._omit("a partition", cluster, "it has no peers")
+        elif service_of(victim) in seen.checked_callers and not seen.description.traffic:
+            self._omit("a partition", cluster, "only `traffic` is sure to notice that")
         elif failover and fails_over:
             # A leader that still reaches its coordinator stays the leader.
             fault = "Isolate(node)" if failover.lease_s else self._cut_from_peers(cluster)
@@ -228,10 +294,18 @@ class SuiteDraft:
             first = next(iter(outages.values()))
             # A trial has only one of these workloads, and a single server has no storm.
             if is_alone and "workload" in first:
-                outages[templates.OVERWRITE_TEST] = dict(first)
+                outages[templates.OVERWRITE_TEST] = first | {"wait": f"trial.watch({KILL_S})"}
             first.update(workload=templates.TRANSACTIONS, more=templates.ISOLATION)
         for template, values in outages.items():
             self._add(template, cluster, node=node, **{"workload": "", "more": "", **values})
+
+    def _wait_after_kill(self, *, fails_over: bool) -> str:
+        has_callers = bool(self._seen.checked_callers)
+        if fails_over:
+            return templates.AWAIT_CALLERS if has_callers else templates.AWAIT_SUCCESSOR
+        if has_callers:
+            return f"trial.watch({KILL_WITH_CALLERS_S})  # seconds; longer than quick retries last"
+        return f"trial.watch({KILL_S})"
 
     def _kinds_of(self, cluster: SeenCluster) -> frozenset[Kind]:
         """Return what the driver of a cluster can send."""
@@ -294,6 +368,8 @@ class SuiteDraft:
     def _add_down_and_up(self, cluster: SeenCluster) -> None:
         """A store also needs what its coordinator keeps."""
         seen = self._seen
+        if self._is_tested_as_a_whole:
+            return
         services = seen.with_callees(cluster.services)
         reasons = [seen.unkillable.get(name) for name in services]
         if not seen.description.copy:  # a copy needs no restore
@@ -338,7 +414,7 @@ class SuiteDraft:
         return templates.LINEARIZABLE.format(store=cluster.store.name)
 
     def _add_disk_faults(self, cluster: SeenCluster) -> None:
-        faults = "a power failure or bit rot"
+        faults = "bit rot" if self._is_tested_as_a_whole else "a power failure or bit rot"
         seen = self._seen
         holders = [node for node in seen.nodes_of(_with_data(cluster)) if node in seen.holders]
         together = [cluster, *seen.coordinators_of(cluster)]
@@ -356,7 +432,8 @@ class SuiteDraft:
             self._omit(faults, cluster, f"{min(without_volume)} has no volume to roll back")
         else:
             self._add_rot_among(holders, cluster)
-            self._add_power_loss(cluster)
+            if not self._is_tested_as_a_whole:
+                self._add_power_loss(cluster)
 
     def _unmounted_folders(self, cluster: SeenCluster) -> list[str]:
         return [path for name, path in self._seen.unmounted if service_of(name) in cluster.services]

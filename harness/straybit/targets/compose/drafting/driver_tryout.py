@@ -116,10 +116,18 @@ class DriverTryout:
             self._say(f"Found {service}:{port} in front of {driven.name}.")
         return tried
 
+    @property
+    def _working(self) -> list[DrivenStore]:
+        return [driven for tried, driven in self._tried.values() if driven and not tried.error]
+
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""
-        working = [driven for tried, driven in self._tried.values() if driven and not tried.error]
-        return {name: point for one in working for name, point in one.save_points().items()}
+        return {name: point for one in self._working for name, point in one.save_points().items()}
+
+    def read_texts(self) -> Iterator[str]:
+        """See DrivenData."""
+        for driven in self._working:
+            yield from driven.data.read_texts()
 
     def close(self) -> None:
         """Remove the data, and close the connections."""

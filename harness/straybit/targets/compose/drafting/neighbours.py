@@ -7,9 +7,11 @@ from contextlib import suppress
 
 from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.attach.attachment import Attachment
-from straybit.targets.compose.callers.traffic import send_get
+from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.callers import Page
 from straybit.targets.compose.description.links import ComposeLink
+from straybit.targets.compose.network.traffic import TEST
 
 MAX_PORTS = 8
 """How many ports of a service are tried."""
@@ -20,7 +22,9 @@ class Neighbours:
 
     def __init__(self, services: ComposeServices, attachment: Attachment) -> None:
         self.services = services
+        self.pages = PageClient(services)
         self._attachment = attachment
+        self._guesses = set(services.application.guess_links())
         self._speaks_http: dict[tuple[str, int], bool] = {}
 
     @property
@@ -39,10 +43,18 @@ class Neighbours:
 
     def may_call(self, service: str, callees: Collection[str]) -> bool:
         """Also count what the compose file suggests. Many connect only for a request."""
-        application = self.services.application
-        named = {link.callee for link in application.guess_links() if link.caller == service}
-        named.update(application.model["services"][service].get("depends_on") or ())
-        return self.has_called(service, callees) or not named.isdisjoint(callees)
+        return not self.callees_of(service).isdisjoint(callees)
+
+    def callees_of(self, service: str) -> set[str]:
+        """Return all that it may call."""
+        links = self._guesses | self._attachment.used | self._attachment.bypassed
+        needed = self.services.application.model["services"][service].get("depends_on") or ()
+        return {link.callee for link in links if link.caller == service}.union(needed)
+
+    def links(self) -> set[ComposeLink]:
+        """Return those between services that were used, or that a setting names."""
+        links = self._guesses | self._attachment.used | self._attachment.bypassed
+        return {link for link in links if link.caller != TEST}
 
     def ports_of(self, service: str) -> list[int]:
         """Return those on which it listens."""
@@ -55,7 +67,7 @@ class Neighbours:
         if (service, port) not in self._speaks_http:
             self._speaks_http[service, port] = False
             with suppress(OSError):
-                send_get(self.services, service, port, "/robots.txt")
+                self.pages.get(service, Page(port, "/robots.txt"))
                 self._speaks_http[service, port] = True
         return self._speaks_http[service, port]
 

@@ -6,12 +6,14 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 
+from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore, Weakness
 from straybit.stores.roles import has_process
 from straybit.stores.weaknesses import Presence, assess, is_met, quote_setting
 from straybit.targets.compose.drafting.seen import SeenApplication
+from straybit.targets.compose.evidence.policy_advice import NOTHING_COMES_BACK
 
 MAX_NAMED = 3
 
@@ -19,7 +21,7 @@ MAX_NAMED = 3
 class _Event(Enum):
     """What it takes to lose data, the most common first."""
 
-    NEW_CONTAINER = "A new container loses all data"
+    NEW_CONTAINER = "A new container loses data"
     RESTART = "A restart or a crash can empty some data"
     CRASH = "A crash can lose writes"
     FAILOVER = "A failover can lose writes"
@@ -30,10 +32,13 @@ class _Event(Enum):
 def list_risks(seen: SeenApplication) -> list[str]:
     """Return a sentence for each, worst first."""
     reasons = defaultdict(list)
-    for name, folder in seen.unmounted:
-        reasons[_Event.NEW_CONTAINER].append(
-            f"{name} keeps its data in {folder}, which is in no volume"
-        )
+    at_risk = [one for one in seen.data_places if one.is_data and not one.survives]
+    reasons[_Event.NEW_CONTAINER] = [one.describe_risk() for one in at_risk]
+    for name, folder in seen.unmounted:  # a store may not have saved anything yet
+        if not any(one.service == service_of(name) for one in at_risk):
+            reasons[_Event.NEW_CONTAINER].append(
+                f"{name} keeps its data in {folder}, which is in no volume"
+            )
     for cluster in seen.known:
         tried = seen.tried_store(cluster)
         if cluster.store is None or tried is None or tried.survey is None:
@@ -49,7 +54,8 @@ def list_risks(seen: SeenApplication) -> list[str]:
     for event in _Event:
         for reason in reasons[event]:
             by_reason.setdefault(reason, f"{event.value}: {reason}.")
-    return [*by_reason.values(), *seen.risks]
+    stays_down = [f"{NOTHING_COMES_BACK}."] if seen.callers and not seen.with_policy else []
+    return [*by_reason.values(), *stays_down, *seen.risks]
 
 
 def _of_lost_writes(

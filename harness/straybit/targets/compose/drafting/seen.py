@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
@@ -13,6 +13,7 @@ from straybit.stores.facts import FailoverMode, KnownStore, StoreRole
 from straybit.stores.roles import RoleMatch, has_process
 from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.description.description import Description, S3Settings
+from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.network.traffic import TEST, link_ends
 
 ROUTINE_S = 3.0
@@ -62,10 +63,22 @@ class TriedStore:
 class TriedCaller:
     """See `CallerSettings`. The stores of `requests` are given by their first nodes."""
 
-    requests: Mapping[str, tuple[str, ...]]
-    get: str = ""
-    why_untested: str = ""
-    """The reason, if there are no `requests`."""
+    requests: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    pages: Sequence[str] = ()
+    ports: Sequence[int] = ()
+    has_healthcheck: bool = False
+    is_optional: bool = False
+    address: str = ""
+    """The URL at which the visitor reaches it, if it publishes a port for HTTP."""
+    unchecked: Sequence[str] = ()
+    """The stores that it may use, and that are not in `requests`."""
+    why_unchecked: str = ""
+    """The reason, if there is a special one."""
+
+    @property
+    def is_checked(self) -> bool:
+        """Whether a test can see more than that it runs."""
+        return not self.is_optional and bool(self.requests or self.ports or self.has_healthcheck)
 
 
 @dataclass(frozen=True)
@@ -96,6 +109,13 @@ class SeenApplication:
     """The commands of known stores, by key and service."""
     stores: Sequence[TriedStore] = ()
     callers: Mapping[str, TriedCaller] = field(default_factory=dict)
+    """The services that are no stores, and do not stand in front of one."""
+    callees: Collection[str] = ()
+    """The services that another one has called, or names in a setting."""
+    ports: Mapping[str, Collection[int]] | None = None
+    """The TCP ports on which each service listens, if that is known."""
+    with_policy: Collection[str] = ()
+    """The services that have a `restart` policy."""
     s3: Mapping[str, TriedEndpoint] = field(default_factory=dict)
     with_healthcheck: Collection[str] = ()
     """The services whose `healthcheck` has passed."""
@@ -122,6 +142,8 @@ class SeenApplication:
     """The stores, groups and services that its description names under `backups`."""
     backup_jobs: Sequence[str] = ()
     """The services that look as if they took backups, also those with a profile."""
+    data_places: Sequence[DataPlace] = ()
+    """Where its copy keeps data; first what `down` and `up` lose."""
     gaps: Sequence[str] = ()
     """A sentence for each thing that its copy has lacked."""
     risks: Sequence[str] = ()
@@ -144,15 +166,52 @@ class SeenApplication:
         Coordinators come last.
         """
         taken = {self.balancer, *(name for cluster in self.known for name in cluster.services)}
-        peer_calls = []
-        for caller, callee in self.calls:
-            are_peers = (callee, caller) in self.calls or self.images[caller] == self.images[callee]
-            if are_peers and taken.isdisjoint((caller, callee)):
-                peer_calls.append((caller, callee))
+        calls = (call for call in self.calls if taken.isdisjoint(call))
+        peer_calls = [call for call in calls if self._are_peers(*call)]
         peers = {service for call in peer_calls for service in call}
         clusters = [*self.known, *map(SeenCluster, connected_sets(peers, peer_calls))]
         by_size = sorted(clusters, key=lambda cluster: -len(self.nodes_of(cluster.services)))
         return sorted(by_size, key=self.is_coordinator)
+
+    def _are_peers(self, caller: str, callee: str) -> bool:
+        """A worker often has the image of its API, but it does not serve the same."""
+        if (callee, caller) in self.calls:
+            return True
+        if self.images[caller] != self.images[callee]:
+            return False
+        if self.ports is None:
+            return True
+        own, others = set(self.ports.get(caller, ())), self.ports.get(callee, ())
+        wires = {wire for link, wire in self.links.items() if link_ends(link) == (caller, callee)}
+        return not own.isdisjoint(others) or (bool(own) and "http1" not in wires)
+
+    @property
+    def drafted_callers(self) -> dict[str, TriedCaller]:
+        """Those for the description. One without a check or a policy may be a slow job."""
+        return {
+            name: one
+            for name, one in self.callers.items()
+            if one.is_checked or one.is_optional or name in self.with_policy
+        }
+
+    @property
+    def checked_callers(self) -> list[str]:
+        """The services that the tests check as `callers`."""
+        own = (name for name, one in self.description.callers.items() if not one.optional)
+        return [*own, *(name for name, one in self.callers.items() if one.is_checked)]
+
+    @property
+    def ways_in(self) -> list[str]:
+        """The checked services on which something listens, so that a write could begin there."""
+        return [name for name in self.checked_callers if (self.ports or {}).get(name)]
+
+    def queues(self) -> Iterator[tuple[str, SeenCluster]]:
+        """Yield each checked service that no other one can call, with each store that it uses."""
+        for worker in self.checked_callers:
+            is_server = worker in self.ways_in
+            for cluster in () if is_server else self.known:
+                if any((worker, service) in self.calls for service in cluster.services):
+                    yield worker, cluster
 
     def tried_store(self, cluster: SeenCluster) -> TriedStore | None:
         """Return how the driver of a cluster has fared, if it has one."""

@@ -81,6 +81,7 @@ LOG_PROMISES = """\
     # If your application relies on them, add trial.expect_no_duplicates(), trial.expect_in_order()
 """
 AWAIT_SUCCESSOR = "trial.expect_available()  # it stays dead until another node takes writes"
+AWAIT_CALLERS = "trial.expect_available(callers=True)  # it stays dead until all have followed"
 AWAIT_FAILOVER = """\
 trial.expect_available()  # another node takes writes, within the budget `recovered`
         trial.watch(3)"""
@@ -138,6 +139,67 @@ def test_a_power_failure_loses_nothing{suffix}(cluster):
             trial.watch(1)  # the power fails at the end of the block
         trial.expect_recovered()
 """
+REBOOT_TEST = """
+def test_a_reboot_after_a_power_failure_loses_nothing(cluster):
+    # Only the services with a `restart` policy come back, and they ignore `depends_on`.
+    with cluster.trial(Reboot()) as trial:
+        trial.watch(1)  # the power fails at the end of the block
+    trial.expect_recovered()
+"""
+REBOOT_WITH_STORES_TEST = """
+def test_a_reboot_after_a_power_failure_loses_nothing(cluster):
+    # Only the services with a `restart` policy come back, and they ignore `depends_on`.
+    for seconds in (8, 0, 0):  # a store that syncs on a timer may survive one by luck
+        with cluster.trial(Reboot(stores_late_s=seconds)) as trial:
+            trial.watch(1)  # the power fails at the end of the block
+        trial.expect_recovered()
+"""
+WHOLE_DOWN_TEST = """
+def test_the_application_survives_down_and_up(cluster):
+    with cluster.trial(DownAndUp()) as trial:
+        trial.watch(1)  # then `docker compose down` and `up` run, with your jobs and hooks
+    trial.expect_recovered()
+"""
+UPDATE_TEST = """
+def test_an_update_breaks_no_caller{suffix}(cluster):
+    with cluster.trial(Update({service})) as trial:  # a new container, at another address
+        pass
+    trial.expect_recovered()
+"""
+SERVICE_KILL_TEST = """
+@pytest.mark.with_writes
+def test_a_killed_service_loses_no_write{suffix}(cluster):
+    with cluster.trial(Kill({service})) as trial:  # in a rush of writes, so that it holds one
+        trial.watch(1)
+    trial.expect_recovered()
+"""
+QUEUE_TEST = """
+@pytest.mark.with_writes
+def test_a_killed_queue_loses_no_waiting_job{suffix}(cluster):
+    # A worker that keeps up leaves nothing in its queue, so it stops first.
+    stop = Step(Restart({worker}), for_s=4)
+    with cluster.trial(stop, Step(Kill({store}), at_s=2, for_s=1)) as trial:
+        pass
+    trial.expect_recovered()
+"""
+FULL_DISK_TEST = """
+@pytest.mark.with_writes
+def test_a_full_disk_loses_no_write{suffix}(cluster):
+    if reason := cluster.missing_writes({service}):
+        pytest.skip(reason)
+    with cluster.trial(FullDisk({service})) as trial:
+        trial.watch(1)
+    trial.expect_recovered()
+"""
+NEXT_IMAGE = """
+# To try your next image on the same data, remove the `#` below, and name it.
+# from straybit import RollingRestart
+#
+# def test_the_next_image_keeps_the_data(cluster):
+#     with cluster.trial(RollingRestart({service}, image="NAME:TAG")) as trial:
+#         pass
+#     trial.expect_recovered()
+"""
 WITH_USERS_READ = """\
 # The node has restarted. If `read` asks a leader, make this node the leader here,
         # with cluster.exec. Otherwise, a pass says nothing about its copy.
@@ -162,9 +224,16 @@ ORDER = (
     OVERWRITE_TEST,
     FAILOVER_TEST,
     ROLL_TEST,
+    REBOOT_TEST,
+    REBOOT_WITH_STORES_TEST,
     POWER_TEST,
     ROT_TEST,
+    WHOLE_DOWN_TEST,
     DOWN_TEST,
+    UPDATE_TEST,
+    SERVICE_KILL_TEST,
+    QUEUE_TEST,
+    FULL_DISK_TEST,
     FULL_COPY_TEST,
     PARTITION_TEST,
     COORDINATOR_TEST,
@@ -184,11 +253,15 @@ FAULTS = (
     "Disaster",
     "DownAndUp",
     "FaultyBalancer",
+    "FullDisk",
     "Isolate",
     "Kill",
     "Pause",
     "PowerLoss",
+    "Reboot",
     "Restart",
     "RollingRestart",
+    "Step",
     "Storm",
+    "Update",
 )

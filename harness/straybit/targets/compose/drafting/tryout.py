@@ -116,13 +116,15 @@ class CommandTryout:
         return {name: self._nodes[name].command(text) for name, text in templates.items() if text}
 
     def _runnable(self, key: str) -> dict[str, str]:
-        if own := self._services.by_container(self._description.commands.get(key, {})):
+        if own := self._services.by_container(
+            self._services.in_services(self._description.commands.get(key, {}))
+        ):
             return {name: text for name, text in own.items() if text != BLANK_COMMAND}
         known = self._known_commands(key)
         return {name: text for name, text in known.items() if not self._nodes[name].error}
 
     def _run(self, key: str, name: str, command: str) -> str:
-        return self._services.shells.run(name, UserCommand(key, command, OPERATION_TIMEOUT_S))
+        return self._services.run(name, UserCommand(key, command, OPERATION_TIMEOUT_S))
 
     def _on_each(self, run: Callable[[str, str], object], commands: Mapping[str, str]) -> Errors:
         errors = {}

@@ -16,11 +16,14 @@ from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
 from straybit.stores.roles import RoleMatch, store_in
 from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.programs import await_first_start, guess_store
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying.addresses import address_variables, copy_addresses
+from straybit.targets.compose.copying.preparation import prepared
+from straybit.targets.compose.copying.reach import require_copy
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import BLANK_KEYS
 from straybit.targets.compose.description.description import KEY, Description, S3Settings
@@ -28,6 +31,7 @@ from straybit.targets.compose.description.reach import describe_reach
 from straybit.targets.compose.drafting import s3_tryout
 from straybit.targets.compose.drafting.backup_jobs import find_backup_jobs
 from straybit.targets.compose.drafting.caller_tryout import CallerTryout
+from straybit.targets.compose.drafting.data_survey import with_data_places
 from straybit.targets.compose.drafting.disk_survey import DiskSurvey
 from straybit.targets.compose.drafting.driver_tryout import DriverTryout, driven_services
 from straybit.targets.compose.drafting.neighbours import Neighbours
@@ -39,7 +43,6 @@ from straybit.targets.compose.drafting.recognition import (
 from straybit.targets.compose.drafting.seen import (
     SeenApplication,
     SeenCluster,
-    TriedCaller,
     TriedEndpoint,
     TriedStore,
     calls_in,
@@ -74,6 +77,7 @@ def watch_application(
         raise TargetError("--in-place contradicts `copy: true` in x-straybit. Remove one of them.")
     is_decided = in_place or is_described or "copy" in (application.model.get(KEY) or ())
     description = replace_fields(description, copy=description.copy or not is_decided)
+    require_copy(application, description)
     # Attaching would run the `reset` commands, and looking must not erase any data.
     harmless = Description(
         may_restart=description.may_restart,
@@ -109,7 +113,8 @@ def watch_application(
             finally:
                 remove_bucket(host.s3_endpoints, say, session.disks.outlives_run)
         if services.copy is not None:
-            seen = replace(seen, gaps=services.copy.find_gaps(), risks=services.copy.risks)
+            gaps = [*services.copy.find_gaps(), *seen.gaps]
+            seen = replace(seen, gaps=gaps, risks=services.copy.risks)
     return _with_backups(seen, application)
 
 
@@ -154,9 +159,13 @@ class _Watch:
         self._drivers = DriverTryout(services, self._matches, say, disks=session.disks)
         self._disks.consult(calls=host.calls, save_points=self._drivers.save_points)
         self._drafts_stores = not (description.stores or is_described)
+        self._drafts_callers = not (description.callers or is_described)
 
     def run(self) -> SeenApplication:
-        with closing(self._drivers):
+        services = self._services
+        if services.copy is not None:
+            await_servers(services, START_TIMEOUT_S)
+        with closing(self._drivers), prepared(services, self._description.commands["prepare"]):
             return self._look()
 
     def _try_nodes(self) -> set[str]:
@@ -186,9 +195,13 @@ class _Watch:
         known = known_clusters(self._matches, links)
         for cluster in known:
             self._tryout.try_cluster(cluster)
-        stores, callers = self._try_neighbours(self._try_stores(known))
-        self._host.proxy.reset()
-        self._services.list_processes()
+        attachment = self._services.proxies
+        neighbours = (
+            Neighbours(self._services, attachment) if isinstance(attachment, Attachment) else None
+        )
+        stores = self._try_stores(known)
+        if neighbours and self._drafts_stores:
+            stores = [self._drivers.try_proxies(store, neighbours) for store in stores]
         seen = SeenApplication(
             description=self._description,
             services=list(self._services.application.model["services"]),
@@ -199,13 +212,26 @@ class _Watch:
             known=known,
             commands=self._tryout.results(),
             stores=stores,
-            callers=callers,
             s3=s3,
+            ports={name: neighbours.ports_of(name) for name in self._images()}
+            if neighbours
+            else None,
+            with_policy=self._with_policy(),
+        )
+        if neighbours:
+            seen = self._with_callers(seen, neighbours)
+        self._host.proxy.reset()
+        self._services.list_processes()
+        seen = replace(
+            seen,
             with_healthcheck=self._with_healthcheck(),
             unkillable=self._unkillable(),
             processes=self._services.processes,
             failed=self._services.failed_early,
         )
+        if self._services.copy is not None:
+            self._say("Looking for the application's data.")
+            seen = with_data_places(seen, self._host, self._drivers.read_texts())
         shown = self._tryout.shown | self._drivers.shown
         points = self._drivers.save_points()
         survey = DiskSurvey(self._host, self._disks, shown=shown, save_points=points, say=self._say)
@@ -225,7 +251,7 @@ class _Watch:
             self._say(
                 "Trying the drivers. They write a few keys or messages, and remove them again."
             )
-        if self._description.write:
+        if self._services.in_services(self._description.write):
             self._say("Storing a few ids with your own `write`.")
         if self._description.commands["traffic"]:
             self._say("Running your own `traffic`, to see its messages.")
@@ -271,17 +297,38 @@ class _Watch:
         by_cluster = (driven_services(self._matches, cluster.services) for cluster in clusters)
         return [self._drivers.try_cluster(names) for names in by_cluster if names]
 
-    def _try_neighbours(
-        self, stores: list[TriedStore]
-    ) -> tuple[list[TriedStore], dict[str, TriedCaller]]:
-        """Find the proxies in front of the stores, and then the services that use either."""
-        attachment = self._services.proxies
-        if not (self._drafts_stores and isinstance(attachment, Attachment)):
-            return stores, {}
-        neighbours = Neighbours(self._services, attachment)
-        stores = [self._drivers.try_proxies(store, neighbours) for store in stores]
-        working = [store for store in stores if not store.error]
-        return stores, CallerTryout(neighbours, working, self._host.links, self._say).run()
+    # -- the other services ------------------------------------------------------------------------
+
+    def _with_callers(self, seen: SeenApplication, neighbours: Neighbours) -> SeenApplication:
+        """A service with the user's commands is a node, unless it uses a store."""
+        description = self._description
+        working = [store for store in seen.stores if not store.error]
+        nodes = {service for cluster in seen.clusters for service in cluster.services}
+        nodes.update(seen.s3, description.driven, *description.groups.values())
+        for store in seen.stores:
+            nodes.update(store.fronts, store.settings.proxies)
+        of_nodes = (description.healthy, description.read, description.get, description.state)
+        described = set[str]().union(*of_nodes)
+        nodes.update(
+            [
+                name
+                for name in described
+                if name in seen.images and not neighbours.may_call(name, nodes)
+            ]
+        )
+
+        callers = {}
+        if self._drafts_callers and (
+            names := [one for one in neighbours.names if one not in nodes]
+        ):
+            links = self._host.links
+            callers = CallerTryout(neighbours, names, working, links=links, say=self._say).run()
+        return replace(seen, callers=callers, callees={link.callee for link in neighbours.links()})
+
+    def _with_policy(self) -> set[str]:
+        details = self._services.details
+        policies = {name: details[name].host_config.restart_policy for name in self._services.names}
+        return {service_of(name) for name, policy in policies.items() if policy.is_set}
 
     # -- S3 ----------------------------------------------------------------------------------------
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from straybit.chaos.checkers.dependents import has_hit_store
 from straybit.chaos.checkers.ledger import write_logs
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import TrialHistory
@@ -11,6 +12,8 @@ from straybit.chaos.history.records import TrialHistory
 
 def explain_caller(history: TrialHistory, caller: str) -> Iterator[str]:
     """Yield the lines that take the place of the store's usual causes."""
+    if not has_hit_store(history):
+        return
     yield f"The store itself had recovered, so the cause is in {caller}."
     if caller in history.dependents:
         yield (

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from posixpath import basename, dirname
 
 from straybit.chaos.checkers.data.own import MAX_LINES, OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.own_data import DatasetHarm
 from straybit.chaos.checkers.recovery import check_recovery
-from straybit.chaos.history.survey import SINGLE_COPY, StoreSurvey
+from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore
+from straybit.targets.compose.description.mounts import describe_move
 
 _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 
@@ -28,7 +32,7 @@ class OwnDataAdvice:
         self._harms = [
             harm
             for harm in OwnDataFindings(findings.history).proven
-            if survey and harm.store == survey.name and harm.risk in risks
+            if survey and harm.store == survey.name and harm.risk in risks and not harm.wipe
         ]
 
     def _flaw_behind(self, harm: DatasetHarm) -> str:
@@ -60,7 +64,83 @@ class OwnDataAdvice:
 
     def describe_exemption(self) -> Iterator[str]:
         """Yield the line with which the description accepts the loss."""
-        if lost := [harm for harm in self._harms if harm.risk is not Risk.WRONG_DATA]:
-            names = json.dumps([harm.dataset.name for harm in lost[:MAX_LINES]], ensure_ascii=False)
-            yield f"If that data of yours may be lost, like a cache, add to stores.{lost[0].store}:"
-            yield f"    exempt: {names.replace('$', '$$')}"
+        for harm in self._harms[:1]:
+            yield from _describe_exemption(self._harms, f"stores.{harm.store}")
+
+
+def explain_application(findings: TrialFindings, risks: Sequence[Risk]) -> Iterator[str]:
+    """Explain the harm to files and to SQLite, and the tables that a start has wiped."""
+    checks = {check.store: check for check in findings.history.own_data}
+    by_store = defaultdict(list)
+    for harm in OwnDataFindings(findings.history).proven:
+        if harm.risk in risks and _is_of_application(harm, checks[harm.store]):
+            by_store[harm.store].append(harm)
+    for store, harms in by_store.items():
+        check = checks[store]
+        yield from _explain_wipes(harms)
+        yield from _explain_places(harms, check)
+        key = "own_data" if check.service else f"stores.{store}"
+        yield from _describe_exemption(harms, key, check.service)
+
+
+def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
+    """Return whether a risk has shown in anything that `explain_application` leaves out."""
+    checks = {check.store: check for check in findings.history.own_data}
+    harms = [harm for harm in OwnDataFindings(findings.history).proven if harm.risk is risk]
+    others = [data for data in findings.data if not isinstance(data, OwnDataFindings)]
+    if not harms or findings.spread.all_damage or any(risk in one.find_risks() for one in others):
+        return True
+    return not all(_is_of_application(harm, checks[harm.store]) for harm in harms)
+
+
+def _is_of_application(harm: DatasetHarm, check: OwnDataCheck) -> bool:
+    return bool(check.service or harm.wipe)
+
+
+def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[str]:
+    for wipe in [harm.wipe for harm in harms if harm.wipe][:1]:
+        yield f"Likely cause: {wipe.service} sends `{wipe.statement}` each time that it starts."
+        yield "To prevent it: let it create only what is missing, as migrations do."
+
+
+def _explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
+    places = {_folder_of(harm.dataset): harm.place for harm in harms if harm.place}
+    if not places:
+        return
+    service, folders = check.service, list(places)[:MAX_LINES]
+    for folder in folders:
+        yield f"Likely cause: {service} keeps data in {folder}, which is {places[folder]}."
+    yield f"To prevent it: add this to what {service} has, and the name to the top-level `volumes`:"
+    yield f"    {suggest_volumes(service, folders)}"
+    yield from (f"{describe_move(service, folder)}." for folder in folders)
+    if check.files and (unused := check.files.unused_points):
+        yield f"Its volume at {unused[0]} has no files. That may be meant for this data."
+
+
+def _path_of(dataset: Dataset) -> str:
+    """Return that of a folder, or of the file with a table of SQLite."""
+    return dataset.name.rpartition(":")[0] if dataset.kind == "table" else dataset.name
+
+
+def _folder_of(dataset: Dataset) -> str:
+    return dataset.name if dataset.kind == "folder" else dirname(_path_of(dataset))
+
+
+def suggest_volumes(service: str, folders: Sequence[str]) -> str:
+    """Return the line of a compose file that mounts a named volume at each folder."""
+    names = (re.sub("[^A-Za-z0-9]+", "-", f"{service}-{basename(one)}") for one in folders)
+    entries = [f"{name}:{folder}" for name, folder in zip(names, folders, strict=True)]
+    return f"volumes: {_as_list(entries)}"
+
+
+def _describe_exemption(harms: Sequence[DatasetHarm], key: str, service: str = "") -> Iterator[str]:
+    losses = (harm for harm in harms if harm.risk is not Risk.WRONG_DATA)
+    names = (_path_of(harm.dataset) if harm.place else harm.dataset.name for harm in losses)
+    if lost := list(dict.fromkeys(names)):
+        yield f"If that data of yours may be lost, like a cache, add to {key}:"
+        line = f"exempt: {_as_list(lost[:MAX_LINES])}"
+        yield f"    {service}: {{{line}}}" if service else f"    {line}"
+
+
+def _as_list(texts: Sequence[str]) -> str:
+    return json.dumps(texts, ensure_ascii=False).replace("$", "$$")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from types import MappingProxyType
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.culprits import nodes_behind, stores_behind
@@ -22,10 +23,15 @@ from straybit.stores.roles import store_in
 from straybit.targets.compose.evidence.backup_advice import explain_restore
 from straybit.targets.compose.evidence.caller_advice import explain_caller
 from straybit.targets.compose.evidence.causes import StoreCase
-from straybit.targets.compose.evidence.own_data_advice import OwnDataAdvice
+from straybit.targets.compose.evidence.own_data_advice import (
+    OwnDataAdvice,
+    explain_application,
+    has_other_harm,
+)
 from straybit.targets.compose.network.traffic import without_port
 
-_AS_STORES_SEE_IT = {"DownAndUp": "Restart"}
+_AS_STORES_SEE_IT = {"DownAndUp": "Restart", "Update": "Restart", "Reboot": "PowerLoss"}
+_OF_RECOVERY = (Risk.NO_RECOVERY, Risk.LATE_RECOVERY)
 
 
 @dataclass(frozen=True)
@@ -53,21 +59,37 @@ def explain_history(
     *,
     processes: Mapping[str, Sequence[str]],
     groups: Mapping[str, Sequence[str]],
+    of_writes: Mapping[str, Sequence[str]] = MappingProxyType({}),
 ) -> Iterator[str]:
-    """Explain the harm in each known store that has shown some. `processes` are by container."""
+    """Explain the harm in each known store that has shown some. `processes` are by container.
+
+    `of_writes` has the lines for the stores that stand for the application.
+    """
+    for lines in of_writes.values():
+        yield from lines
+    obstacles = [period.obstacle for period in history.periods if period.obstacle]
+    if obstacles and any(risk in risks for risk in _OF_RECOVERY):
+        for obstacle in obstacles:
+            yield from _explain(obstacle)
+        risks = [risk for risk in risks if risk not in _OF_RECOVERY]
+
     callers = {risk: find_failed_dependent(history, risk) for risk in risks}
     for caller in dict.fromkeys(filter(None, callers.values())):
         yield from explain_caller(history, caller)
     risks = [risk for risk in risks if not callers[risk]]
 
     findings = TrialFindings(history)
+    yield from explain_application(findings, risks)
+    risks = [risk for risk in risks if has_other_harm(findings, risk)]
+
     owners = stores_by_service(history)
     for name, own_risks in _risks_by_store(findings, risks).items():
+        if name in of_writes or (of_writes and not name):
+            continue
         others = {service for service, owner in owners.items() if owner != name}
         if diagnoses := _diagnoses_in(history, excluded=others if name else ()):
             for diagnosis in diagnoses:
-                yield f"Likely cause{_in_store(name)}: {diagnosis.cause}"
-                yield from f"To prevent it: {diagnosis.remedy}".splitlines()
+                yield from _explain(diagnosis, _in_store(name))
             continue
         software = _Software(processes, groups, excluded=others)
         restores = [one for one in find_restores(history) if name in ("", one.log.layout.name)]
@@ -105,10 +127,16 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[D
     """What a fault has seen of the set-up is better evidence than a store's usual weakness."""
     diagnoses = []
     for period in history.periods:
-        is_relevant = set(map(service_of, period.services)).difference(excluded)
-        if period.diagnosis and is_relevant and period.diagnosis not in diagnoses:
-            diagnoses.append(period.diagnosis)
+        if (diagnosis := period.diagnosis) is None or diagnosis in diagnoses:
+            continue
+        if set(map(service_of, diagnosis.services or period.services)).difference(excluded):
+            diagnoses.append(diagnosis)
     return diagnoses
+
+
+def _explain(diagnosis: Diagnosis, where: str = "") -> Iterator[str]:
+    yield f"Likely cause{where}: {diagnosis.cause}"
+    yield from f"To prevent it: {diagnosis.remedy}".splitlines()
 
 
 def _in_store(name: str) -> str:

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-import signal
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import Maintenance
-from straybit.targets.compose.containers.succession import signal_number
 from straybit.targets.compose.maintenance.arrival import NewNode
 from straybit.targets.compose.maintenance.departure import Departure
+from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.recreation import ContainerRecreation
 from straybit.targets.compose.maintenance.upgrade import Upgrade
+from straybit.targets.compose.maintenance.whole.down_and_up import WholeDownAndUp
+from straybit.targets.compose.maintenance.whole.reboot import CopyMachine
+from straybit.targets.compose.maintenance.whole.update import ServiceUpdate
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.system import ComposeSystem
 
@@ -24,15 +27,11 @@ class ContainerMaintenance(Maintenance):
 
     def describe_stop(self, node: str) -> str:
         """See Maintenance."""
-        name, services = container_of(node), self.system.backend.services
-        exit = services.ended(name)
-        sent = str(services.details[name].config.stop_signal or "SIGTERM")
-        if not exit or exit.status != -signal.SIGKILL or signal_number(sent) == signal.SIGKILL:
-            return ""
-        return (
-            f"{node} had to be killed: it was still running {services.grace_of(name)} s after "
-            f"{sent}. Check its `stop_signal` and `stop_grace_period`"
-        )
+        return Stop.of(self.system.backend.services, container_of(node), node).describe()
+
+    def diagnose_stop(self, node: str) -> Diagnosis | None:
+        """See Maintenance."""
+        return Stop.of(self.system.backend.services, container_of(node), node).diagnose()
 
     def quote_log(self, node: str) -> str:
         """See Maintenance."""
@@ -45,6 +44,18 @@ class ContainerMaintenance(Maintenance):
     def recreation(self, nodes: Sequence[str], fault: str) -> ContainerRecreation:
         """See Maintenance."""
         return ContainerRecreation(self.system, nodes, fault)
+
+    def down_and_up(self, fault: str) -> WholeDownAndUp:
+        """See Maintenance."""
+        return WholeDownAndUp(self.system, fault)
+
+    def update(self, service: str, fault: str) -> ServiceUpdate:
+        """See Maintenance."""
+        return ServiceUpdate(self.system, service, fault)
+
+    def reboot(self, fault: str, *, stores_late_s: float) -> CopyMachine:
+        """See Maintenance."""
+        return CopyMachine(self.system, fault, stores_late_s=stores_late_s)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> NewNode:
         """See Maintenance."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
@@ -22,11 +22,30 @@ from straybit_faults.disk.protocol import FindMatches, FindPaths
 
 
 def find_left_behind(
-    services: ComposeServices, disks: ClusterDisks, old: Mapping[str, ContainerDetails]
+    services: ComposeServices,
+    disks: ClusterDisks,
+    old: Mapping[str, ContainerDetails],
+    in_layers: Mapping[str, Sequence[DataFolder]] = {},
 ) -> list[LeftBehind]:
-    """Compare the `old` container of each name with its current one. Raises BackendError."""
+    """Compare the `old` container of each name with its current one. Raises BackendError.
+
+    For those that are gone, `in_layers` has what `find_in_own_layer` has returned.
+    """
     with disks.reading(volumes_in(*map(mounts_of, old.values()))) as agent:
-        return [_OldContainer(services, agent, name, old[name]).compare() for name in sorted(old)]
+        containers = (_OldContainer(services, agent, name, old[name]) for name in sorted(old))
+        return [one.compare(in_layers.get(one.name)) for one in containers]
+
+
+def find_in_own_layer(
+    services: ComposeServices, name: str, details: ContainerDetails
+) -> list[DataFolder]:
+    """Return the data folders of a container that are in no mount. Raises BackendError."""
+    engine, store = services.application.engine, services.known_store(name)
+    if store is not None:
+        return find_unmounted(engine, details, store)
+    file = find_in_layer(engine, details.id, KEY_OR_VALUE_PATTERN, skip=mounts_of(details))
+    folder = str(PurePosixPath(file).parent)
+    return [DataFolder(folder, folder)] if file else []
 
 
 @dataclass(frozen=True)
@@ -36,7 +55,7 @@ class _OldContainer:
     name: str
     details: ContainerDetails
 
-    def compare(self) -> LeftBehind:
+    def compare(self, in_layer: Sequence[DataFolder] | None) -> LeftBehind:
         services, service = self.services, service_of(self.name)
         mounts, new_mounts = mounts_of(self.details), mounts_of(services.details[self.name])
         in_volumes = list(self._folders_in_volumes())
@@ -47,9 +66,13 @@ class _OldContainer:
         added = [one for one in dropped if one.point in listed and one.point not in new_mounts]
         lasting = {point for point, one in mounts.items() if one and not ANONYMOUS_NAME.match(one)}
         store = services.known_store(self.name)
+        if store is None and in_volumes:  # it may only log the workload's data elsewhere
+            in_layer = ()
+        elif in_layer is None:
+            in_layer = find_in_own_layer(services, self.name, self.details)
         return LeftBehind(
             service,
-            unmounted=[*added, *self._folders_in_layer(has_others=bool(in_volumes))],
+            unmounted=[*added, *in_layer],
             anonymous=[one for one in dropped if one not in added],
             named_after_host=self._path_with_host_name(in_volumes),
             unused_points=sorted(lasting.difference(one.point for one in in_volumes)),
@@ -67,16 +90,6 @@ class _OldContainer:
         for point, volume in mounts.items():
             if self.agent.ask(FindMatches({point: volume}, KEY_OR_VALUE_PATTERN), list[str]):
                 yield DataFolder(point, point)
-
-    def _folders_in_layer(self, *, has_others: bool) -> list[DataFolder]:
-        """An unknown store that has the workload's data in a volume may only log it elsewhere."""
-        engine, store = self.services.application.engine, self.services.known_store(self.name)
-        if store is not None or has_others:
-            return find_unmounted(engine, self.details, store)
-        mounts = mounts_of(self.details)
-        file = find_in_layer(engine, self.details.id, KEY_OR_VALUE_PATTERN, skip=mounts)
-        folder = str(PurePosixPath(file).parent)
-        return [DataFolder(folder, folder)] if file else []
 
     def _path_with_host_name(self, folders: list[DataFolder]) -> str:
         host_name = self.details.config.hostname

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
+from contextlib import closing, suppress
 from functools import cached_property
 from typing import Any
 
 from msgspec.structs import replace
 
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.own import name_datasets
 from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.workload.connections.pool import Connect
 from straybit.stores.catalog import driver_for
 from straybit.stores.node import StoreRun
-from straybit.stores.own_data.contents import DatasetReader
+from straybit.stores.own_data.contents import DatasetReader, FoundText, TableReader, TextFinder
 from straybit.stores.own_data.volatile import VolatileData
-from straybit.stores.own_data.watch import OwnDataWatch
+from straybit.stores.own_data.watch import FIRST_READ_S, READ_TIMEOUT_S, OwnDataWatch
 from straybit.stores.own_data.weakest import copy_weakest
+from straybit.stores.own_data.witness import Witness
 from straybit.stores.settings import AUTO
 from straybit.stores.weaknesses import quote_setting
 from straybit.targets.announce import announce
@@ -51,6 +54,38 @@ class DrivenData:
         """After the first survey, a sentence for the data of the original that is not tested."""
         self.is_required = False
         """Whether a trial needs the watch, whatever the description says."""
+        self.new_witness: Callable[[], Witness] | None = None
+        """Makes one for each trial, if the application's requests are read."""
+
+    @property
+    def has_tables(self) -> bool:
+        """Whether it is a store of SQL."""
+        return issubclass(driver_for(self._run.nodes[0].settings.kind), TableReader)
+
+    def read_texts(self) -> Iterator[str]:
+        """Yield those in its tables, as far as the first node shows them."""
+        if not self.has_tables:
+            return
+        datasets = (self._last or self._ask(())).datasets
+        deadline = LIVE.now() + FIRST_READ_S
+        with closing(self._connect(self._run.nodes[0].name, READ_TIMEOUT_S)) as connection:
+            for dataset in datasets:
+                if LIVE.now() < deadline:
+                    with suppress(OSError):
+                        yield from TableReader.of(connection).read_texts(dataset)
+
+    def find_texts(self, marker: str) -> Iterator[FoundText]:
+        """Yield those that have a word, as far as the nodes show them in time."""
+        if not issubclass(driver_for(self._run.nodes[0].settings.kind), TextFinder):
+            return
+        datasets = self._ask(()).datasets
+        deadline = LIVE.now() + FIRST_READ_S
+        for node in self._run.nodes:
+            with closing(self._connect(node.name, READ_TIMEOUT_S)) as connection:
+                for dataset in datasets:
+                    if LIVE.now() < deadline:
+                        with suppress(OSError):
+                            yield from TextFinder.of(connection).find_texts(dataset, marker)
 
     def _announce_once(self, line: str) -> None:
         if line not in self._announced:
@@ -135,6 +170,7 @@ class DrivenData:
             away=away,
             inherited=self._inherited.readings,
             last_outage=lambda node: self._services.last_outages.get(container_of(node)),
+            witness=self.new_witness() if self.new_witness else None,
         )
 
     def _find_writer(self) -> str:
@@ -147,13 +183,14 @@ class DrivenData:
             for name in services.names
             if name not in own and (software is None or services.known_store(name) is not software)
         ]
-        if others:
+        if others and self.new_witness is None:
             likeliest = min(others, key=lambda name: services.known_store(name) is not None)
             return f"another service, such as {service_of(likeliest)},"
         if any(services.details[name].host_config.port_bindings for name in own):
             return "a client of its published port"
         if any(map(services.routes.is_given_out, own)):
             return "a client of the test"
-        if description.traffic or description.reset or description.write or description.put:
+        writes = services.in_services(description.write)
+        if description.traffic or description.reset or writes or description.put:
             return "a command of the description"
         return ""

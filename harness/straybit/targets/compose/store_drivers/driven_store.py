@@ -15,7 +15,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.files import read_file
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.survey import StoreSurvey
+from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.connections.limits import Limit
 from straybit.chaos.workload.connections.load import Load
@@ -28,6 +28,7 @@ from straybit.stores.capabilities import CandidacyQuery, Flusher, LateSaver, Log
 from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.driver import Driver, FollowerError
 from straybit.stores.node import StoreNode, StoreRun
+from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import DatasetReader
 from straybit.stores.references import LoginSource, UnresolvedError, resolve
 from straybit.stores.settings import SECRETS, StoreSettings
@@ -42,7 +43,10 @@ from straybit.targets.compose.store_drivers.driven_data import DrivenData
 from straybit.targets.compose.store_drivers.driven_log import DrivenLog
 from straybit.targets.compose.store_drivers.driven_room import StoreInspector
 from straybit.targets.compose.store_drivers.login_errors import explain_login
-from straybit.targets.compose.store_drivers.original_store import read_original
+from straybit.targets.compose.store_drivers.original_store import (
+    read_dataset_in_original,
+    read_original,
+)
 
 PROBE_TIMEOUT_S = 3.0
 """The time limit of a question about a node."""
@@ -66,7 +70,7 @@ class DrivenStore:
         self._pool = ConnectionPool(self._connect)
         self._stores: list[Store] = []
         self._only_leaders_write = False
-        self._data = DrivenData(
+        self.data = DrivenData(
             services,
             self._run,
             ask=self.survey,
@@ -244,14 +248,18 @@ class DrivenStore:
         survey = survey_store(self.name, self._run.nodes, self._probing, away=away)
         survey = driven_survey.complete(survey, self._facts, self._services)
         return msgspec.structs.replace(
-            self._data.with_original(survey),
+            self.data.with_original(survey),
             only_leaders_write=self._only_leaders_write,
             can_read_own_data=issubclass(self._driver, DatasetReader),
         )
 
+    def read_in_original(self, dataset: Dataset) -> Reading:
+        """See `Witness.read_original`. Raises EngineError."""
+        return read_dataset_in_original(dataset, self.nodes, self._services)
+
     def describe_gaps(self) -> list[str]:
         """Return a sentence for the data of the original that a copy lacks."""
-        return self._data.gaps or []
+        return self.data.gaps or []
 
     def new_store(self) -> Store:
         """Return it as the workloads use it. Its nodes must work."""
@@ -273,10 +281,10 @@ class DrivenStore:
             room=self._room,
             topics=self._run.topics,
             reads_own_logs=True,
-            survey=self._data.survey,
-            watch_own_data=self._data.watch,
+            survey=self.data.survey,
+            watch_own_data=self.data.watch,
             proxies=self.proxies,
-            adapt=self._data.adapt,
+            adapt=self.data.adapt,
         )
         store.log = self._log_of(store)
         self._stores.append(store)
@@ -315,11 +323,11 @@ class DrivenStore:
     def backed_up(self) -> Iterator[None]:
         """Write to two tables, and always compare the user's data, during the block."""
         before = self._run.has_two_tables
-        self._run.has_two_tables = self._data.is_required = True
+        self._run.has_two_tables = self.data.is_required = True
         try:
             yield
         finally:
-            self._run.has_two_tables = self._data.is_required = before
+            self._run.has_two_tables = self.data.is_required = before
 
     def flush(self, container: str) -> None:
         """Let a node write its data to its files, if it answers."""

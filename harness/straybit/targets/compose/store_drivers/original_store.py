@@ -1,7 +1,7 @@
-"""Ask the original of a store for the data that it has only in memory. This only reads.
+"""Ask the original of a store for the data that a copy has lost before any trial. This only reads.
 
 A copy is what a crash would leave. It lacks a transient queue, and its unlogged tables are empty,
-so no trial on it could lose them.
+so no trial on it could lose them. It also lacks the rows that its own first start has wiped.
 """
 
 from __future__ import annotations
@@ -18,12 +18,14 @@ from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.backends.containers.reach import has_bridge_here
 from straybit.backends.containers.route import HOST
 from straybit.backends.containers.tunnel import open_tunnel
+from straybit.chaos.history.survey import Dataset
 from straybit.stores.catalog import driver_for
 from straybit.stores.driver import Driver
 from straybit.stores.node import StoreNode, StoreRun
+from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import DatasetReader
 from straybit.stores.own_data.volatile import VolatileData
-from straybit.stores.own_data.watch import READ_TIMEOUT_S, read_volatile
+from straybit.stores.own_data.watch import READ_TIMEOUT_S, read_few, read_volatile
 from straybit.stores.survey import survey_store
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.services import ComposeServices
@@ -36,24 +38,48 @@ def read_original(
     name: str, copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> VolatileData:
     """Return what the originals of some nodes hold, if those are running. Raises EngineError."""
-    originals = services.copy.originals if services.copy else {}
-    driver = driver_for(copies[0].settings.kind)
-    present = [node for node in copies if container_of(node.name) in originals]
-    if not (present and issubclass(driver, DatasetReader)):
+    if not (present := _with_originals(copies, services)):
         return VolatileData()
     if copies[0].settings.host:
         return VolatileData(why_unread="it only trusts clients in its own container")
+    with _reaching(present, services) as (nodes, connect):
+        survey = survey_store(name, nodes, lambda node: closing(connect(node, READ_TIMEOUT_S)))
+        return read_volatile(survey, connect)
 
+
+def read_dataset_in_original(
+    dataset: Dataset, copies: Sequence[StoreNode[Any]], services: ComposeServices
+) -> Reading:
+    """Read a few items there, if that is possible. Raises EngineError."""
+    if not (present := _with_originals(copies, services)) or copies[0].settings.host:
+        return Reading()
+    with _reaching(present, services) as (nodes, connect):
+        return read_few(dataset, [node.name for node in nodes], connect)
+
+
+def _originals(services: ComposeServices) -> Mapping[str, ContainerDetails]:
+    return services.copy.originals if services.copy else {}
+
+
+def _with_originals(
+    copies: Sequence[StoreNode[Any]], services: ComposeServices
+) -> list[StoreNode[Any]]:
+    if not issubclass(driver_for(copies[0].settings.kind), DatasetReader):
+        return []
+    return [node for node in copies if container_of(node.name) in _originals(services)]
+
+
+@contextmanager
+def _reaching(
+    copies: Sequence[StoreNode[Any]], services: ComposeServices
+) -> Iterator[tuple[list[StoreNode[Any]], Callable[[str, float], Driver[Any, Any]]]]:
+    """Yield the originals of these nodes, and the function that connects to one."""
+    driver = driver_for(copies[0].settings.kind)
     with _open_route(services) as route:
         run: StoreRun[Any] = StoreRun()
-        nodes = {node.name: _as_original(node, originals, route, run) for node in present}
+        nodes = {one.name: _as_original(one, _originals(services), route, run) for one in copies}
         run.nodes = list(nodes.values())
-
-        def connect(node: str, timeout_s: float = READ_TIMEOUT_S) -> Driver[Any, Any]:
-            return driver(nodes[node], timeout_s)
-
-        survey = survey_store(name, run.nodes, lambda node: closing(connect(node)))
-        return read_volatile(survey, connect)
+        yield run.nodes, lambda node, timeout_s: driver(nodes[node], timeout_s)
 
 
 @contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
@@ -10,9 +11,12 @@ from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
 from straybit.chaos.workload.catalog import rehearsal_for
 from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.discovery import find_object_store, find_stores
+from straybit.chaos.workload.once.application import ApplicationSurvey
 from straybit.targets.announce import announce
+from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.data_commands import command_clients
 from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.visitor_commands import visitors_stores
 
 NEEDS_RESET = (
     "`reset` erases the workload's data, and `traffic` cannot be repeated without it. "
@@ -37,6 +41,7 @@ class ComposeData:
         self._run_traffic = run_traffic
         self._is_as_learned = is_as_learned
         self._is_erased_by_reset = False
+        self._deferred: list[Store] = []
         self.stores: list[Store] = []
         self.stores_in_use: Callable[[], Sequence[Store]] = tuple
         """Returns the stores that the current test writes to, also with its own clients."""
@@ -63,7 +68,10 @@ class ComposeData:
             rehearsal_for(store, LIVE).survey()
             self.admit(store)
             self.stores.append(store)
-        if clients := command_clients(self._host):
+        if (clients := command_clients(self._host)) and self._has_workers(clients):
+            self._deferred = [clients.part(next(iter(clients.nodes)), clients.nodes)]
+            clients.close()
+        elif clients:
             groups = self._host.node_names.all_groups()
             for store in find_stores(clients, groups, LIVE, rename=self._unused_name):
                 if store.path.is_usable:
@@ -71,6 +79,33 @@ class ComposeData:
                 self.stores.append(store)
         for store in self.stores:
             announce(store.path.early_loss)
+
+    def _has_workers(self, clients: Store) -> bool:
+        """Return whether the commands of one service use a store, and its workers need time."""
+        services = self._host.services
+        stores = set(filter(services.known_store, services.names))
+        (node, *others), path = clients.nodes, clients.path
+        if others or not path.is_usable or not stores or container_of(node) in stores:
+            return False
+        with suppress(TargetError):  # the usual survey reports that
+            return ApplicationSurvey(clients, LIVE).has_slow_workers(SEED_TIMEOUT_S)
+        return False
+
+    def learn_application(self) -> None:
+        """Find the stores that stand for the application, once all its services work."""
+        for store in self._deferred:
+            self._add_application(store)
+        for store, pair in visitors_stores(self._host.services):
+            try:
+                self._add_application(store)
+                pair.require_no_echo()
+            except TargetError as error:
+                raise TargetError("\n".join([str(error), *pair.quote_outputs()])) from None
+
+    def _add_application(self, store: Store) -> None:
+        self._host.writes.learn(store)
+        self.admit(store)
+        self.stores.append(store)
 
     def retire_topics(self) -> None:
         """See `Topics.retire`."""

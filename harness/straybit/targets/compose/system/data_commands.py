@@ -60,42 +60,49 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
 
     def add(self, key: str, value: bytes) -> None:
         """See KeyConnection. Only the value is stored, as an id that tells its key."""
-        self._output_of("write", ID=value.decode())
+        self.run("write", ID=value.decode())
 
     def read(self, keys: Collection[str]) -> CountedValues:
-        """See BatchReader. A changed id counts even if the node has the right one, too."""
-        output = self._output_of("read")
-        counts = count_values(output)
-        values = {key: value_of(key) for key in counts}
-        return CountedValues(values | find_changed_values(output, keys), counts)
+        """See BatchReader."""
+        return values_in(self.run("read"), keys)
 
     def put(self, key: str, value: bytes) -> None:
         """See KeyConnection."""
-        self._output_of("put", KEY=key, VALUE=value.decode())
+        self.run("put", KEY=key, VALUE=value.decode())
 
     def get(self, key: str) -> bytes | None:
         """See KeyConnection."""
-        return self._output_of("get", KEY=key).strip().encode(errors="replace") or None
+        return self.run("get", KEY=key).strip().encode(errors="replace") or None
 
     def delete(self, key: str) -> None:
         """See Deleter."""
-        self._output_of("delete", KEY=key)
+        self.run("delete", KEY=key)
 
     def require_leader(self) -> None:
         """See LeaderQuery."""
-        self._output_of("leader")
+        self.run("leader")
 
-    def _output_of(self, name: str, **variables: str) -> str:
-        text = _with_variables(self.commands[name], **variables)
+    def run(self, name: str, quoted: Mapping[str, str] | None = None, **words: str) -> str:
+        """Return what a command prints. `words` replace its variables, and `quoted` are set."""
+        text = _with_variables(self.commands[name], **words)
         # A warning may name the very ids that the node has lost.
-        command = UserCommand(name, text, self.timeout_s, hides_warnings=name in ("read", "get"))
+        is_read = name in ("read", "get")
+        hides_warnings = is_read or self.services.is_visitor(self.container)
+        command = UserCommand(name, text, self.timeout_s, hides_warnings, quoted or {})
         began = time.monotonic()
         try:
-            return self.services.shells.run(self.container, command)
+            return self.services.run(self.container, command)
         except BackendError as error:
             if time.monotonic() - began >= self.timeout_s:
                 raise TimeoutError(str(error)) from None
             raise
+
+
+def values_in(output: str, keys: Collection[str]) -> CountedValues:
+    """Return what `read` has shown. A changed id counts even if the right one is there, too."""
+    counts = count_values(output)
+    values = {key: value_of(key) for key in counts}
+    return CountedValues(values | find_changed_values(output, keys), counts)
 
 
 def _with_variables(command: str, **variables: str) -> str:
@@ -111,7 +118,8 @@ def _commands_by_node(host: ComposeHost) -> dict[str, dict[str, str]]:
     services = host.services
     commands: dict[str, dict[str, str]] = defaultdict(dict)
     for key in _KINDS:
-        for container, command in services.by_container(services.description.commands[key]).items():
+        own = services.in_services(services.description.commands[key])
+        for container, command in services.by_container(own).items():
             commands[host.node_of(container)][key] = command
     return commands
 
@@ -133,7 +141,7 @@ def command_clients(host: ComposeHost) -> Store | None:
         return CommandConnection(services, container, own, max(timeout_s, MIN_TIMEOUT_S))
 
     return Store(
-        "`write` and `read`" if description.write else "`put` and `get`",
+        "`write` and `read`" if services.in_services(description.write) else "`put` and `get`",
         {node: {_KINDS[key] for key in by_key} for node, by_key in commands.items()},
         connect,
         keeps_data_s=description.keeps_data_s,

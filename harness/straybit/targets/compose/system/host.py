@@ -17,6 +17,7 @@ from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
 from straybit.backends.target_host import TargetHost
 from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
 from straybit.quoting.complaints import names_a_check
@@ -28,10 +29,14 @@ from straybit.targets.compose.callers.watch import CallerWatch
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
+from straybit.targets.compose.evidence.recent_logs import quote_logs
 from straybit.targets.compose.evidence.tracing import LinkTracer
 from straybit.targets.compose.network.node_names import NodeNames, container_of, node_of
 from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, without_port
+from straybit.targets.compose.own_data.application import ApplicationData
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.targets.compose.writes.application import ApplicationWrites
+from straybit.targets.compose.writes.tracker import IdTracker
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -66,10 +71,20 @@ class ComposeHost(TargetHost):
         )
         self.driven: list[DrivenStore] = []
         """The `stores` of x-straybit."""
+        self.own_data = ApplicationData(services, self.links, self.callers, self.driven)
+        self.writes = ApplicationWrites(
+            services, IdTracker(services, self.links, self.own_data, self.driven)
+        )
         self.untested: dict[str, str] = {}
         """The services that no fault may hit, each with the blank in its description."""
         self.upload_links: set[str] = set()
         """The links that carried an HTTP request with a body in the baseline runs."""
+        self.other_gaps: dict[str, None] = {}
+        """A sentence for each thing that a fault could not test."""
+        self.investigate: Callable[[TrialHistory], None] = lambda _: None
+        """Looks for the obstacle of a failed trial. That may repair the copy, so it comes last."""
+        self.investigated_at = 0.0
+        """When that has last ended. What its experiments did is no harm of the test."""
         self._exits: list[Exit] = []
         self._next_event = 0
         self._attached_at = self._learned_at = services.clock.unix_now()
@@ -118,6 +133,18 @@ class ComposeHost(TargetHost):
         """Return the caller and the callee of each link that has been used."""
         return [link_ends(link) for link in self.links.survey().used()]
 
+    def tested_nodes(self) -> tuple[str, ...]:
+        """Return the nodes without a blank in their description."""
+        names = (name for name in self.services.names if service_of(name) not in self.untested)
+        return tuple(map(self.node_of, names))
+
+    def holders(self) -> list[str]:
+        """Return the containers that may keep the workload's data."""
+        services, description = self.services, self.services.description
+        described = {*description.driven, *description.read, *description.get}
+        names = services.names
+        return [one for one in names if service_of(one) in described or services.known_store(one)]
+
     def driver_probe(self, name: str) -> Callable[[], str] | None:
         """Return the function that asks a container's driver what is wrong, if it has one."""
         stores = (store for store in self.driven if name in store.containers)
@@ -127,29 +154,13 @@ class ComposeHost(TargetHost):
         """See TargetHost."""
         services, description = self.services, self.services.description
         proxies = {proxy.name: proxy.why_left_out for one in self.driven for proxy in one.proxies}
-        lines = [
-            f"{name}, in some trials: {reason}"
-            for name, reason in (proxies | self.callers.left_out).items()
-            if reason
-        ]
-        covered = {
-            *description.driven,
-            *description.callers,
-            *description.s3,
-            *proxies,
-            *self.untested,
-        }
-        covered.update(*description.commands.values())
+        lines = [f"{name}, in some trials: {reason}" for name, reason in proxies.items() if reason]
+        lines += self.callers.describe_gaps()
         others = {service_of(name) for name in services.names if not services.known_store(name)}
-        if (
-            description.stores
-            and not description.traffic
-            and (unchecked := sorted(others - covered))
-        ):
-            lines.append(
-                f"{', '.join(unchecked)}: nothing shows whether a store is used again after "
-                "a fault. Name such a service in `callers`, or in the `proxies` of its store."
-            )
+        others = others.difference(description.driven, proxies, self.untested)
+        lines += self.callers.describe_unchecked(others, self.writes.links)
+        lines += self.writes.describe_gaps()
+        lines += self.other_gaps
         lines += [line for store in self.driven for line in store.describe_gaps()]
         return [*(services.copy.find_gaps() if services.copy else ()), *lines]
 
@@ -178,8 +189,15 @@ class ComposeHost(TargetHost):
 
     def quote_log(self, node: str) -> str:
         """Return the end of a node's log under a heading, or an empty string."""
+        if container_of(node) in self.services.left_down:  # it has done nothing wrong
+            return ""
         id = self.services.id_of(container_of(node))
         return "\n".join(self.services.application.quote_log(f"The log of {node} ends with:", id))
+
+    def quote_logs_since(self, dependent: str, since: float) -> str:
+        """Return what a dependent and the `callers` behind it have logged since a time."""
+        names = self.callers.behind(container_of(dependent))
+        return "\n".join(quote_logs(self.services, names, since))
 
     def split_log(self, node: str, *, since: float) -> tuple[list[str], list[tuple[float, str]]]:
         """Return what a node logs without a fault, and its lines since a time, with their times."""

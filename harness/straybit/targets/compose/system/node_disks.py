@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 
@@ -26,6 +26,7 @@ from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.disk.private import protocol
 from straybit_faults.disk.private.protocol import CutResult, DiskUsage
+from straybit_faults.disk.protocol import NodeMounts
 
 NO_SPACE = re.compile("no space left on device|ENOSPC", re.IGNORECASE)
 """The text and the name of the error that Linux returns."""
@@ -53,14 +54,19 @@ class ContainerDisks(NodeDisks):
         self._services = host.services
         self._disks = system.disks
         self._explaining = partial(explaining, fault)
-        self._containers = [name for member in members for name in host.containers_of(member)]
-        self.nodes = tuple(map(host.node_of, self._containers))
+        containers = [name for member in members for name in host.containers_of(member)]
         with self._explaining():
-            self._disks.require_restorable(*self._containers)
-            self._mounts = self._disks.nodes()
+            self._mounts = self._find_mounts(containers)
+            self._containers = [name for name in containers if name in self._mounts]
             self._volumes = sorted(volumes_in(*(self._mounts[name] for name in self._containers)))
             if halts:
                 self._refuse_bystanders()
+        self.nodes = tuple(map(host.node_of, self._containers))
+
+    def _find_mounts(self, containers: Sequence[str]) -> Mapping[str, NodeMounts]:
+        """Return those of each container with private disks. Refuse if one of these has none."""
+        self._disks.require_restorable(*containers)
+        return self._disks.nodes()
 
     def _refuse_bystanders(self) -> None:
         for user in self._disks.users_of(self._volumes):
@@ -135,7 +141,15 @@ class ContainerDisks(NodeDisks):
         with self._explaining():
             request = protocol.CutPower(tuple(self._volumes), seed, is_control)
             by_volume = self._disks.private.cut_power(request)
-        return {node: self._as_seen_by(node, by_volume) for node in self.nodes}
+        results = {node: self._as_seen_by(node, by_volume) for node in self.nodes}
+        self._host.writes.losses |= {
+            container_of(node): one.losses for node, one in results.items()
+        }
+        return results
+
+    def keeps_writes(self, node: str, path: str) -> bool:
+        """See NodeDisks."""
+        return self._host.writes.matters(container_of(node), path)
 
     def _as_seen_by(self, node: str, by_volume: dict[str, CutResult]) -> CutResult:
         points = self._volumes_of(node)

@@ -28,7 +28,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.errors import TargetError
+from straybit.chaos.errors import InvalidTrial, TargetError
 from straybit.chaos.faults.flips import toxic_of
 from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import TrialHistory
@@ -36,9 +36,11 @@ from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.trial.states import Lacking, compare_states
 from straybit.chaos.trial.subject import forget_earlier_trials
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.engine.experiment.runner import BASELINE_RUNS
 from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
+from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.dead import find_dead
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
@@ -150,11 +152,14 @@ class ComposeSystem(InstrumentedSystem):
 
     def _record_baseline(self) -> None:
         began = time.monotonic()
+        if self._has_traffic and self._services.description.callers and self._services.copy:
+            await_servers(self._services, self._services.start_timeout_s)
         if problems := self._readiness.await_health():
             raise TargetError(
                 f"The application did not work within {time.monotonic() - began:.0f} s, "
                 f"without any fault: {problems[0]}"
             )
+        self.backend.own_data.learn()
         states = []
         for run in range(1, BASELINE_RUNS + 1):
             self._services.reset()
@@ -170,6 +175,7 @@ class ComposeSystem(InstrumentedSystem):
         self.data.learn()
         self.backend.recognise()
         self.backend.callers.learn()
+        self.data.learn_application()
 
     def try_uploads(self) -> list[Problem]:
         """Probe the known servers behind each S3 endpoint, and return the failures."""
@@ -189,9 +195,8 @@ class ComposeSystem(InstrumentedSystem):
     def _announce_if_blind(self) -> None:
         """Only a test can tell, since its fixtures may supply what x-straybit lacks."""
         description = self._services.description
-        sees_damage = (
-            self._has_traffic or description.state or description.has_store or self.has_clients()
-        )
+        has_data = description.state or description.has_store or description.own_data
+        sees_damage = self._has_traffic or has_data or self.has_clients()
         if not (sees_damage or self._has_announced_blindness):
             self._has_announced_blindness = True
             announce(
@@ -234,12 +239,19 @@ class ComposeSystem(InstrumentedSystem):
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
         """See InstrumentedSystem."""
         services = self._services
-        return explain_history(
+        writes = self.backend.writes
+        of_writes, error = writes.explain(history), writes.quote_error(history)
+        if Risk.NO_RECOVERY in risks:
+            with suppress(BackendError, ProxyError, InvalidTrial):  # advice changes no verdict
+                self.backend.investigate(history)
+        lines = explain_history(
             history,
             risks,
             processes=services.processes,
             groups=services.description.groups,
+            of_writes=of_writes,
         )
+        return [*filter(None, [error]), *lines]
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem. Any service that talks to others may verify a checksum."""
@@ -344,6 +356,7 @@ class ComposeSystem(InstrumentedSystem):
         doubts += sentences(self._evidence())
         if not (doubts or self.backend.away()):
             self.backend.callers.prepare()
+            self._services.restarts.await_calm()
         self._events = []
         self._status = _TrafficStatus(
             is_settled=self._status.is_settled,
@@ -367,6 +380,11 @@ class ComposeSystem(InstrumentedSystem):
             *self.backend.callers.probes(since),
         ]
 
+    def watch_own_data(self) -> Sequence[DataWatch]:
+        """See InstrumentedSystem."""
+        self.backend.writes.begin_trial()
+        return self.backend.own_data.watch()
+
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""
         return [self.backend.node_of(name) for name in find_dead(self._services, since)]
@@ -374,6 +392,10 @@ class ComposeSystem(InstrumentedSystem):
     def quote_log(self, node: str) -> str:
         """See InstrumentedSystem."""
         return self.backend.quote_log(node)
+
+    def quote_logs_since(self, dependent: str, since: float) -> str:
+        """See InstrumentedSystem."""
+        return self.backend.quote_logs_since(dependent, since)
 
     def _try_traffic_once(self) -> Sequence[Problem]:
         return [] if self._status.has_recovered else self._try_traffic()

@@ -20,6 +20,7 @@ from straybit.targets.compose.drafting.draft import SuiteDraft
 from straybit.targets.compose.drafting.risks import list_risks
 from straybit.targets.compose.drafting.seen import (
     SeenApplication,
+    TriedCaller,
     TriedCommand,
     TriedEndpoint,
     TriedStore,
@@ -472,6 +473,64 @@ def test_the_risks_come_worst_first():
         "`fsync` is off on a, b.",
         "in db, the table alone has only one copy.",
     ]
+
+
+COPY = {"copy": True}
+WEB = TriedCaller(ports=[80], pages=["80/"], address="http://localhost:8080")
+
+
+def test_an_application_is_rebooted_and_replaced_as_a_whole():
+    """Those tests take the place of the stores' own. Only a service with a caller is updated."""
+    callers = {"edge": WEB, "b": TriedCaller({"a": ("read",)}, ports=[8000])}
+    facts = {"callers": callers, "callees": ["a", "b"], "with_volumes": ["a"], "holders": ["a"]}
+    drafts = with_keys({}, {"a": "postgres"}, description=COPY, **facts)
+    faults = re.findall(r"(?m)^ +with cluster\.trial\((\w+\(.*?\))", drafts.tests)
+    assert faults[3:] == [
+        "Reboot(stores_late_s=seconds)",
+        'BitRot(node, path="base/*")',
+        "DownAndUp()",
+        'Update("b")',
+    ]
+    assert re.findall(r"trial.watch\((\d+)\)", drafts.tests)[:2] == ["8", "2"]
+    assert any("nothing would come back" in risk for risk in drafts.risks)
+
+    in_place = with_keys({}, {"a": "postgres"}, **facts)
+    assert "PowerLoss" in in_place.tests
+    assert "Reboot" not in in_place.tests
+    assert "a reboot or an update: those need a copy" in in_place.omissions
+
+
+def test_callers_must_follow_while_the_leader_is_dead():
+    """Without any, that call would be an error."""
+    assert "callers=True" in with_keys(callers={"edge": WEB}).tests
+    assert "callers=True" not in with_keys().tests
+
+
+def test_one_service_is_enough():
+    """It needs no blank, and the commands of the visitor are a comment."""
+    drafts = Drafts({}, description=COPY, callers={"edge": WEB})
+    assert len(functions_in(drafts.tests)) == 2
+    assert drafts.blanks == []
+    description = YAML(typ="safe").load(uncommented(drafts.description, "# prepare:"))["x-straybit"]
+    assert description["callers"] == {"edge": {"get": "80/", "ports": [80]}}
+    assert "http://localhost:8080" in description["healthy"]["visitor"]
+
+
+@pytest.mark.parametrize(
+    ("wire", "own_ports", "are_peers"),
+    [("http1", [], False), ("http1", [9100], False), ("http1", [80], True), ("turns", [81], True)],
+)
+def test_a_worker_is_no_peer_of_its_api(wire, own_ports, are_peers):
+    """They have the same image. A port for metrics makes no difference."""
+    drafts = Drafts({"b:a": wire}, ports={"a": [80], "b": own_ports})
+    assert ("peers: [a, b]" in drafts.description) == are_peers
+
+
+def test_a_service_without_a_check_is_only_drafted_with_a_policy():
+    """Otherwise it may be a job, which the tests would miss once it has finished."""
+    callers = {"b": TriedCaller(), "c": TriedCaller()}
+    drafts = with_keys({}, {"a": "postgres"}, callers=callers, with_policy=["b"])
+    assert YAML(typ="safe").load(drafts.description)["x-straybit"]["callers"] == {"b": {}}
 
 
 def uncommented(text, start):

@@ -1,0 +1,67 @@
+"""The requests to the agent that reads the files of a running container."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import msgspec
+
+
+class FileStatus(NamedTuple):
+    """`written` is the time of the last write, in nanoseconds."""
+
+    size: int
+    written: int
+
+
+class FileTraits(NamedTuple):
+    """A file that was replaced by a rename has another `inode`."""
+
+    inode: int
+    has_text: bool
+
+
+class FileList(msgspec.Struct, frozen=True):
+    """The regular files that are not empty. `databases` are those with the header of SQLite."""
+
+    files: dict[str, FileStatus]
+    databases: list[str]
+    is_complete: bool
+
+
+class _Request(msgspec.Struct, frozen=True, tag=True):
+    pass
+
+
+class ListFiles(_Request, frozen=True):
+    """Return a `FileList` of some mounts, and of what the layer has got since it was `created`.
+
+    `exempt` has paths and patterns of files and folders to leave out.
+    """
+
+    points: tuple[str, ...]
+    created: float
+    exempt: tuple[str, ...]
+    max_files: int
+
+
+class InspectPaths(_Request, frozen=True):
+    """Return the `FileStatus` of each, or None if it is missing."""
+
+    paths: list[str]
+
+
+class HashFiles(_Request, frozen=True):
+    """Return a digest of each file, or None if it cannot be read."""
+
+    paths: list[str]
+
+
+class ExamineFiles(_Request, frozen=True):
+    """Return the `FileTraits` of each, or None if it cannot be read."""
+
+    paths: list[str]
+    text: str
+
+
+CensusRequest = ListFiles | InspectPaths | HashFiles | ExamineFiles

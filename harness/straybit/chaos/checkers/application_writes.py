@@ -1,0 +1,60 @@
+"""Sentences about the writes through an application, which set old data apart from the latest."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from straybit.chaos.checkers.ledger import LedgerFindings, describe_moments
+from straybit.chaos.checkers.messages.wording import count_of
+from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.history.operations import Operation
+from straybit.chaos.workload.values import value_of
+
+AROUND_BACKUP = "the restore may rightly lack them"
+
+
+def is_old(write: Operation, log: StoreLog) -> bool:
+    """Return whether it was stored before the trial began."""
+    return write.completed < log.layout.first_event
+
+
+def describe_harm(log: StoreLog, ledger: LedgerFindings, fault_at: float) -> Iterator[str]:
+    """Yield a line for the writes that are lost, changed and unreadable."""
+    error = next(iter(ledger.unreadable.values()), log.layout.why_blind)
+    for writes, fate in (
+        (ledger.lost, "missing"),
+        (ledger.changed, "changed"),
+        (ledger.unverified, "unreadable"),
+    ):
+        if not writes:
+            continue
+        old_count = sum(is_old(write, log) for write in writes)
+        line = f"{_describe_share(writes, ledger)} {fate}"
+        if old_count:
+            marker = "" if writes is ledger.unverified else "OLD DATA: "
+            line = f"{marker}{line}, {old_count} of them from before the trial"
+        else:
+            line += f", written {describe_moments(writes, fault_at)} the fault began"
+            line += _describe_older(log, ledger)
+        line += f". The first is {value_of(writes[0].key).decode()}"
+        yield f"{line}: {error}" if writes is ledger.unverified else line
+
+
+def _describe_older(log: StoreLog, ledger: LedgerFindings) -> str:
+    has_old = any(is_old(write, log) for write in ledger.intact)
+    harmed = (*ledger.lost, *ledger.changed, *ledger.unverified)
+    is_intact = has_old and not any(is_old(write, log) for write in harmed)
+    return "; those from before the trial are intact" if is_intact else ""
+
+
+def describe_late(log: StoreLog, ledger: LedgerFindings) -> str:
+    """Return a line about the writes that the workers have not finished, or an empty string."""
+    if not ledger.late:
+        return ""
+    clause = log.layout.late[ledger.late[0].key]
+    return f"{_describe_share(ledger.late, ledger)} late: {clause}"
+
+
+def _describe_share(writes: Sequence[Operation], ledger: LedgerFindings) -> str:
+    total = count_of(ledger.acknowledged, "acknowledged write")
+    return f"{len(writes)} of {total} {'is' if len(writes) == 1 else 'are'}"

@@ -1,0 +1,138 @@
+"""Faults after which the engine or compose starts the services, and not straybit."""
+
+from __future__ import annotations
+
+import msgspec
+
+from straybit.backends.signals import is_stopping
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.faults.power_loss import PowerCut
+from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.maintenance import ApplicationChange, Machine
+from straybit.chaos.site import Site
+from straybit.chaos.workload.workload_set import WorkloadSet
+from straybit_faults.flip import FlipIdError
+
+STORES_LATE_S = 8.0
+"""Longer than the quick retries of most clients, and like the recovery of a small database."""
+MAX_LATE_S = 600.0
+
+
+class Reboot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
+    """A power failure of the whole machine, at the end of the trial's block. It needs a copy.
+
+    All services stop at once, and their volumes lose what was not synced.
+    Then only those with a `restart` policy start, without regard for `depends_on`.
+    The stores start `stores_late_s` seconds after the others, which counts as no outage.
+    If no service has a policy, `docker compose up` starts them.
+    """
+
+    stores_late_s: float = STORES_LATE_S
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        late_s = self.stores_late_s
+        if not (isinstance(late_s, int | float) and 0 <= late_s <= MAX_LATE_S):
+            raise FlipIdError(f"{self} takes 0 to {MAX_LATE_S:g} seconds, and hits all services")
+        return [_Rebooted(self, site.maintenance.reboot(repr(self), stores_late_s=late_s))]
+
+
+class Update(msgspec.Struct, frozen=True, tag=True):
+    """An update of one service by compose, at the end of the trial's block. It needs a copy.
+
+    The service gets a new container on the same image, and another address unless it has a
+    fixed one.
+    """
+
+    host: str
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        change = site.maintenance.update(self.host, repr(self))
+        return [ApplicationOutage(self, change, f"the update of {self.host}")]
+
+
+class ApplicationOutage(Fault):
+    """The effect of a `value`. The recovery counts from when all services have been started."""
+
+    is_outage = halts = comes_last = needs_trial = needs_preparation = True
+
+    def __init__(
+        self, value: object, change: ApplicationChange, description: str, *, is_race: bool = False
+    ) -> None:
+        self.name = repr(value)
+        self.description = description
+        self.services = change.nodes
+        self.is_race = is_race
+        self._change = change
+        self._receipts: list[str] = []
+        self._is_down = False
+
+    def prepare(self) -> None:
+        """See Fault."""
+        self._change.prepare()
+
+    def apply(self) -> None:
+        """If this fails, the next test gets another copy."""
+        self._stop()
+        self._is_down = True
+        self._receipts.append(f"{', '.join(self.services)} stopped")
+
+    def _stop(self) -> None:
+        self._change.stop()
+
+    def receipts(self) -> list[str]:
+        """See Fault."""
+        return self._receipts
+
+    def begin_revert(self) -> str:
+        """See Fault."""
+        was_down, self._is_down = self._is_down, False
+        return self._change.start() if was_down else ""
+
+    def revert(self) -> None:
+        """Start the services, if an error has ended the block before `begin_revert`."""
+        if not is_stopping():
+            self.begin_revert()
+
+    def describe_effect(self) -> str:
+        """See Fault."""
+        return self._change.describe_effect()
+
+    def explain_doubt(self) -> str:
+        """See Fault."""
+        return self._change.explain_doubt()
+
+    def diagnose(self) -> Diagnosis | None:
+        """See Fault."""
+        return self._change.diagnose()
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """See Fault."""
+        return self._change.find_obstacle()
+
+    def quote_log(self) -> str:
+        """See Fault."""
+        return self._change.quote_log()
+
+
+class _Rebooted(ApplicationOutage):
+    is_slow_to_apply = True
+
+    def __init__(self, value: Reboot, machine: Machine) -> None:
+        super().__init__(value, machine, "a power failure and a reboot", is_race=True)
+        self._cut = PowerCut(machine.disks, machine.holders)
+
+    def aim(self, workloads: WorkloadSet) -> None:
+        self._cut.workloads = workloads
+
+    def _stop(self) -> None:
+        self._cut.happen()
+        self._receipts += self._cut.receipts.values()
+
+    def describe_effect(self) -> str:
+        harmed = (node for node, result in self._cut.results.items() if result.losses)
+        return "; ".join(map(self._cut.describe, harmed))
+
+    def explain_doubt(self) -> str:
+        return self._cut.doubt if self._cut.workloads else ""

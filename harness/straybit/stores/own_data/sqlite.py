@@ -1,0 +1,127 @@
+"""Read the tables of an SQLite database from its image in memory. This module does no I/O."""
+
+from __future__ import annotations
+
+import itertools
+import sqlite3
+from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
+from dataclasses import dataclass, field
+
+from straybit.stores.own_data.contents import (
+    MAX_FOUND_TEXTS,
+    MAX_TEXT_LENGTH,
+    MAX_TEXT_ROWS,
+    Contents,
+    Item,
+    digest_of,
+    number_duplicates,
+)
+
+MAX_TABLES = 200
+MAX_ROWS = 5_000
+MAX_ROWS_OF_DATABASE = 20_000
+
+# A virtual table has no pages. Its content is in ordinary tables.
+_TABLES = """
+SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 AND name NOT GLOB 'sqlite_*'
+ORDER BY name
+"""
+
+
+@dataclass(frozen=True)
+class SqliteContents:
+    """`damage` is what its integrity check has found."""
+
+    tables: dict[str, Contents] = field(default_factory=dict)
+    damage: str = ""
+    max_rows: int = MAX_ROWS
+    """The size of each table's sample."""
+    unread: frozenset[str] = frozenset()
+    """The tables beyond the limit, and those that need a function of the application."""
+
+
+def read_database(
+    image: bytearray, *, is_exempt: Callable[[str], bool], like: SqliteContents | None = None
+) -> SqliteContents:
+    """Read a sample of each table, or the same samples as in `like`."""
+    if not image:
+        return SqliteContents()
+    try:
+        with closing(_open(image)) as database:
+            damage = _check(database)
+            names = [name for name in _list_tables(database) if not is_exempt(name)]
+            chosen = [name for name in names if name in like.tables] if like else names[:MAX_TABLES]
+            share = MAX_ROWS_OF_DATABASE // max(1, len(chosen))
+            max_rows = like.max_rows if like else min(MAX_ROWS, share)
+            tables = {}
+            for name in chosen:
+                with suppress(sqlite3.OperationalError):
+                    tables[name] = _read_table(database, name, max_rows)
+            return SqliteContents(tables, damage, max_rows, frozenset(names).difference(tables))
+    except sqlite3.DatabaseError as error:
+        return SqliteContents(damage=str(error))
+
+
+def read_texts(image: bytearray) -> Iterator[str]:
+    """See `TableReader`. A table that cannot be read has none."""
+    if not image:
+        return
+    with suppress(sqlite3.DatabaseError), closing(_open(image)) as database:
+        for table in _list_tables(database)[:MAX_TABLES]:
+            with suppress(sqlite3.DatabaseError):
+                for row in database.execute(f"SELECT * FROM {_quote(table)} LIMIT {MAX_TEXT_ROWS}"):
+                    yield from (one[:MAX_TEXT_LENGTH] for one in row if isinstance(one, str))
+
+
+def find_texts(image: bytearray, marker: str) -> Iterator[tuple[str, str]]:
+    """Yield the texts that have a word, each after its table."""
+    if marker.encode() not in image:
+        return
+    with suppress(sqlite3.DatabaseError), closing(_open(image)) as database:
+        for table in _list_tables(database)[:MAX_TABLES]:
+            with suppress(sqlite3.DatabaseError):
+                rows = database.execute(f"SELECT * FROM {_quote(table)}")
+                texts = (text for text in map(str, rows) if marker in text)
+                yield from ((table, text) for text in itertools.islice(texts, MAX_FOUND_TEXTS))
+
+
+def _open(image: bytearray) -> sqlite3.Connection:
+    database = sqlite3.connect(":memory:")
+    database.deserialize(image)
+    database.text_factory = lambda data: data.decode(errors="backslashreplace")
+    return database
+
+
+def _list_tables(database: sqlite3.Connection) -> list[str]:
+    return [name for (name,) in database.execute(_TABLES)]
+
+
+def _check(database: sqlite3.Connection) -> str:
+    """An index may need a collation or a function that only the application has."""
+    for check in ("integrity_check", "quick_check"):
+        with suppress(sqlite3.OperationalError):
+            ((result,),) = database.execute(f"PRAGMA {check}(1)").fetchall()
+            return "" if result == "ok" else str(result.splitlines()[-1])
+    return ""
+
+
+def _read_table(database: sqlite3.Connection, table: str, max_rows: int) -> Contents:
+    """A VACUUM may change the rowid, so a row without a primary key is its own key."""
+    columns = database.execute("SELECT name, pk FROM pragma_table_info(?)", [table]).fetchall()
+    key = [index for index, (_, is_in_key) in enumerate(columns) if is_in_key]
+    selection = ", ".join(_quote(name) for name, _ in columns)
+    rows = database.execute(f"SELECT {selection} FROM {_quote(table)} NOT INDEXED LIMIT {max_rows}")
+    pairs = ((_digest([row[index] for index in key] or row), Item(_digest(row))) for row in rows)
+    items = number_duplicates(pairs)
+    ((size,),) = database.execute(f"SELECT count(*) FROM {_quote(table)}")
+    ((schema_version,),) = database.execute("PRAGMA schema_version")
+    return Contents(items=items, is_sample=size > len(items), size=size, identity=schema_version)
+
+
+def _digest(values: object) -> bytes:
+    return digest_of(ascii(values).encode())
+
+
+def _quote(name: str) -> str:
+    return '"' + name.replace('"', '""') + '"'

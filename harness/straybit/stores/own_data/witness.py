@@ -1,0 +1,28 @@
+"""What is known about the application beside a store, during one trial."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from straybit.chaos.history.own_data import ApplicationActivity, Wipe
+from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.comparison import Reading
+
+
+class Witness(Protocol):
+    """The other methods answer as of the last call of `look`."""
+
+    def look(self) -> ApplicationActivity:
+        """Return what the application has done since the trial began."""
+
+    def find_wipe(self, dataset: Dataset) -> Wipe | None:
+        """See `DatasetChange.wipe`."""
+
+    def is_wiped_routinely(self, dataset: Dataset) -> bool:
+        """Return whether the application does that without any start."""
+
+    def explains(self, dataset: Dataset) -> bool:
+        """See `DatasetChange.is_explained`."""
+
+    def read_original(self, dataset: Dataset) -> Reading:
+        """Read a few items in the user's own application. Without that, no node has any."""

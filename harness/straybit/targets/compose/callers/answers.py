@@ -1,0 +1,125 @@
+"""What a page has answered, and whether that is what it answered before. No I/O."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from dataclasses import dataclass, field
+from html.parser import HTMLParser
+from http import HTTPStatus
+from urllib.parse import urlsplit
+
+from straybit.quoting import gate
+
+MAX_TITLE_LENGTH = 100
+
+
+@dataclass(frozen=True)
+class PageAnswer:
+    """The `links` include the target of a redirection, which is also the `location`.
+
+    `sources` are the addresses of its images, and of all else that it embeds.
+    """
+
+    status: int
+    location: str = ""
+    title: str = ""
+    links: tuple[str, ...] = field(default=(), compare=False)
+    sources: tuple[str, ...] = field(default=(), compare=False)
+
+    @classmethod
+    def of_reply(cls, status: int, location: str, html: str) -> PageAnswer:
+        """Read the parts of a reply that show which page it is."""
+        parser = _PageParser()
+        with suppress(AssertionError):  # how the parser rejects an unknown declaration
+            parser.feed(html)
+        try:
+            urlsplit(location)
+        except ValueError:
+            location = ""
+        title = " ".join(parser.title.split())[:MAX_TITLE_LENGTH]
+        links = tuple(filter(None, [location, *parser.links]))
+        return cls(status, location, title, links, tuple(parser.sources))
+
+    @property
+    def is_failure(self) -> bool:
+        """Whether the server itself says that it does not work."""
+        return self.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+
+    @property
+    def is_refusal(self) -> bool:
+        """Whether the page is unknown, or needs a login."""
+        return self.status >= HTTPStatus.BAD_REQUEST and not self.is_failure
+
+    @property
+    def is_not_found(self) -> bool:
+        """Whether the server says that there is no such page."""
+        return self.status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE)
+
+    @property
+    def is_throttled(self) -> bool:
+        """Whether it limits the rate of requests. The probes themselves may cause that."""
+        return self.status == HTTPStatus.TOO_MANY_REQUESTS
+
+    def describe_traits(self) -> dict[str, str]:
+        """Return a phrase for each part that the same page is expected to keep."""
+        target = urlsplit(self.location).path
+        return {
+            "status": f"status {self.status}",
+            "location": f"a redirection to {target}" if target else "no redirection",
+            "title": f'the title "{self.title}"' if self.title else "no title",
+        }
+
+    def traits(self) -> dict[str, object]:
+        """Return those parts, without counts and ids, and with all kinds of success alike."""
+        return {
+            "status": self.status if self.is_refusal else self.status // 100,
+            "location": _without_numbers(urlsplit(self.location).path),
+            "title": _without_numbers(self.title),
+        }
+
+
+@dataclass(frozen=True)
+class PageBaseline:
+    """Two answers without a fault. A title or a target that differs between them may change."""
+
+    first: PageAnswer
+    second: PageAnswer
+
+    def describe_change(self, answer: PageAnswer) -> str:
+        """Return a phrase such as `status 502 instead of status 200`, or an empty string."""
+        if answer.is_throttled:
+            return ""
+        before, again, now = self.first.traits(), self.second.traits(), answer.traits()
+        for name in before:
+            may_vary = name != "status" and before[name] != again[name]
+            if now[name] not in (before[name], again[name]) and not may_vary:
+                new, old = answer.describe_traits()[name], self.first.describe_traits()[name]
+                return gate.quote(f"{new} instead of {old}")
+        return ""
+
+
+def _without_numbers(text: str) -> list[str]:
+    return [word for word in re.findall(r"\w+", text) if not re.search(r"\d", word)]
+
+
+class _PageParser(HTMLParser):
+    def __init__(self) -> None:
+        super().__init__()
+        self.title = ""
+        self.links: list[str] = []
+        self.sources: list[str] = []
+        self._is_in_title = False
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        self._is_in_title = tag == "title" and not self.title  # a drawing may have one, too
+        self.sources += [value for name, value in attrs if name == "src" and value]
+        if tag == "a":
+            self.links += [value for name, value in attrs if name == "href" and value]
+
+    def handle_endtag(self, tag: str) -> None:
+        self._is_in_title = False
+
+    def handle_data(self, data: str) -> None:
+        if self._is_in_title:
+            self.title += data

@@ -1,0 +1,240 @@
+"""Whether one container of the application works."""
+
+from __future__ import annotations
+
+import math
+import string
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from urllib.parse import quote, urljoin, urlsplit
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.problems import Problem, ProblemKind
+from straybit.chaos.workload.recorder import describe_error
+from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
+from straybit.targets.compose.callers.pages import PageClient
+from straybit.targets.compose.callers.ports import listening_ports
+from straybit.targets.compose.callers.proof import RequestProof
+from straybit.targets.compose.callers.traffic import CallerTraffic
+from straybit.targets.compose.containers.health import ContainerHealth
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.callers import ANY, SUBSCRIBE, Page
+
+STEADY_S = 3.0
+"""How long a container without any other check must have been running. It may be about to exit."""
+
+
+class ServiceCheck:
+    """Its `find_` methods are the three steps, in their order. They raise BackendError.
+
+    `gaps` has a reason for each thing that it could not check.
+    """
+
+    def __init__(
+        self, name: str, services: ComposeServices, *, traffic: CallerTraffic, pages: PageClient
+    ) -> None:
+        self.name = name
+        self.settings = services.description.callers[service_of(name)]
+        self.gaps: dict[str, None] = {}
+        self._services = services
+        self._traffic = traffic
+        self._client = pages
+        self._health = ContainerHealth(services)
+        self._proof = RequestProof()
+        self._baselines: dict[Page, PageBaseline] = {}
+        self._left_to_healthcheck: set[tuple[str, str]] = set()
+        self.started_at = -math.inf
+        """When the container had last started, at the last call of `find_absence`."""
+
+    @property
+    def is_telling(self) -> bool:
+        """Whether it asks for more than a container that runs."""
+        settings = self.settings
+        has_health = self._health.has_command(self.name)
+        return bool(settings.ports or settings.get or settings.requests or has_health)
+
+    def services_of(self, store: str) -> list[str]:
+        """Return the nodes of a store, and its proxies."""
+        settings = self._services.description.stores[store]
+        return [*settings.nodes, *settings.proxies]
+
+    # -- it runs -----------------------------------------------------------------------------------
+
+    def find_absence(self) -> list[Problem]:
+        """Return why it does not run, or does not listen."""
+        services, name = self._services, self.name
+        details = services.application.inspect(services.id_of(name))
+        if details is None or details.state.status != "running":
+            status = details.state.status if details else "gone"
+            exit = services.ended(name)
+            line = services.last_line(exit) if exit and name not in services.left_down else ""
+            last_words = f'; its last log line: "{line}"' if line else ""
+            return [Problem.down(name, services.describe_status(name, status) + last_words)]
+        self.started_at = services.clock.from_unix(details.state.started_unix)
+        if not self.is_telling and LIVE.now() < self.started_at + STEADY_S:
+            return [Problem.down(name, f"has not kept running for {STEADY_S:g} s")]
+        listening = listening_ports(services, name) if self.settings.ports else set()
+        closed = (port for port in self.settings.ports if port not in listening)
+        return [Problem.down(name, f"does not listen on port {port}") for port in closed]
+
+    # -- it answers --------------------------------------------------------------------------------
+
+    def find_failures(self) -> list[Problem]:
+        """Return a check of its health that fails, or else the first page that has changed."""
+        if failure := self._health.failure_of(self.name):
+            return [failure]
+        for page in self.settings.pages:
+            if reason := self._why_page_fails(page):
+                return [Problem(ProblemKind.FAILED_REQUEST, reason, self.name)]
+        return []
+
+    def _why_page_fails(self, page: Page) -> str:
+        try:
+            answer = self._client.get(self.name, page)
+        except OSError as error:
+            return f"GET {page.path} fails on {self.name}: {describe_error(error)}"
+        if baseline := self._baselines.get(page):
+            change = baseline.describe_change(answer)
+        else:
+            change = f"status {answer.status}" if answer.is_failure else ""
+        return f"{self.name} answers GET {page.path} with {change}" if change else ""
+
+    def visit_pages(self) -> None:
+        """Ask for them only to cause requests."""
+        for page in self.settings.pages:
+            self._why_page_fails(page)
+
+    def read_pages(self) -> Iterator[tuple[PageAnswer, bool]]:
+        """Yield the answer of each page that gives one, and whether that has changed."""
+        for page, baseline in self._baselines.items():
+            with suppress(OSError):
+                answer = self._client.get(self.name, page)
+                yield answer, bool(baseline.describe_change(answer))
+
+    def read_addresses(self) -> Iterator[tuple[str, Callable[[], None]]]:
+        """Yield the links and the sources in its pages, each with a function that requests it."""
+        for page in self._baselines:
+            with suppress(OSError):
+                answer = self._client.get(self.name, page)
+                for address in (*answer.links, *answer.sources):
+                    yield address, partial(self._follow, page, address)
+
+    def _follow(self, page: Page, address: str) -> None:
+        """Whatever host the address has, the request goes to this container."""
+        with suppress(OSError, ValueError):
+            target = urlsplit(urljoin(page.path, address))._replace(
+                scheme="", netloc="", fragment=""
+            )
+            path = quote(target.geturl(), safe=string.punctuation)
+            self._client.get(self.name, replace(page, path=path))
+
+    def forget_pages(self) -> None:
+        """Accept any answer that is no failure, since a test may have changed them on purpose."""
+        self._baselines = {}
+
+    def learn_pages(self) -> None:
+        """Take the present answers as the baseline."""
+        for page in self.settings.pages:
+            with suppress(OSError):  # it must then at least answer without a failure
+                answers = [self._client.get(self.name, page) for _ in range(2)]
+                if not any(answer.is_failure or answer.is_throttled for answer in answers):
+                    self._baselines[page] = PageBaseline(*answers)
+        answers = [baseline.first for baseline in self._baselines.values()]
+        if answers and all(answer.is_refusal for answer in answers):
+            self._add_gap(
+                f"its `get` has status {answers[0].status} even without a fault, which only shows "
+                "that a server is there. Name a page that works"
+            )
+
+    def _add_gap(self, reason: str) -> None:
+        self.gaps[f"{self.name}: {reason}."] = None
+
+    # -- it uses its stores ------------------------------------------------------------------------
+
+    def learn_healthcheck(self, visit_pages: Callable[[], None]) -> None:
+        """Find out once what that asks by itself. What a page causes, too, is the service's."""
+        if self._proof.of_healthcheck is not None or not self.settings.requests:
+            return
+        trace = Counter[str]()
+        if self._health.has_healthcheck(self.name):
+            trace = self._traffic.trace(self.name, partial(self._health.failure_of, self.name))
+        if trace:
+            trace -= self._traffic.trace(self.name, visit_pages)
+        self._proof.of_healthcheck = trace
+
+    def trust_healthcheck(self, since: float) -> None:
+        """Accept its requests for the kinds that only it has made."""
+        for store, kinds in self.settings.requests.items():
+            own = self._working_kinds(store, since)
+            with_healthcheck = self._working_kinds(store, since, trusts_healthcheck=True)
+            for kind in with_healthcheck.intersection(kinds) - own:
+                self._left_to_healthcheck.add((store, kind))
+                self._add_gap(
+                    f"only its `healthcheck` sends `{kind}` requests to {store}, perhaps on a "
+                    "connection of its own. Name a page that does so in `get`"
+                )
+
+    def find_missing_requests(self, since: float, *, may_close: bool = True) -> list[Problem]:
+        """Return each store that has not answered all its kinds of request since then.
+
+        A connection that bypasses the proxies is closed, or else taken as proof.
+        """
+        problems = {store: self._find_missing(store, since) for store in self.settings.requests}
+        if any(problems.values()) and self._traffic.has_gap:
+            self._add_gap("in some trials, it sent more than the proxies can record")
+            return []
+        bypassed = self._traffic.bypassed(self.name) if any(problems.values()) else set()
+        unseen = [one for one in problems if bypassed.intersection(self.services_of(one))]
+        if unseen and may_close:
+            self._services.proxies.close_gaps()
+        for store in () if may_close else unseen:
+            if problems.pop(store):
+                self._add_gap(
+                    f"in some trials, it connected to {store} before straybit's proxy was back, "
+                    "so only that connection was seen, and not its requests"
+                )
+        return list(filter(None, problems.values()))
+
+    def _find_missing(self, store: str, since: float) -> Problem | None:
+        working = self._working_kinds(store, since)
+        if trusted := {kind for own, kind in self._left_to_healthcheck if own == store}:
+            working |= trusted & self._working_kinds(store, since, trusts_healthcheck=True)
+        if not (missing := [kind for kind in self.settings.requests[store] if kind not in working]):
+            return None
+        lacking = " or ".join(f"`{kind}`" for kind in missing)
+        line = f"{self.name} has made no successful {lacking} request to {store}"
+        if SUBSCRIBE in missing:
+            line = f"{self.name} has no subscription in {store}"
+        line = "; ".join([line, *self._describe_others(store, since, working)])
+        return Problem(ProblemKind.FAILED_REQUEST, line, self.name)
+
+    def _describe_others(self, store: str, since: float, working: set[str]) -> Iterator[str]:
+        """Many clients begin with an optional request that older servers refuse."""
+        traffic = self._traffic
+        callees = traffic.nodes_of(self.services_of(store))
+        requests = traffic.read().requests(traffic.node_of(self.name), since=since)
+        requests = [one for one in requests if one.callee in callees]
+        has_success = not all(one.error for one in requests)
+        failed = [one for one in requests if one.error and (one.kind != ANY or not has_success)]
+        if failed:
+            yield f"{failed[-1].callee} answers it with the error {failed[-1].error}"
+        elif ANY in working:
+            kinds = sorted(working - {ANY}) or [ANY]
+            yield f"only {' and '.join(f'`{kind}`' for kind in kinds)} requests succeed"
+        elif ANY in self._working_kinds(store, since, trusts_healthcheck=True):
+            yield "only those of its `healthcheck` succeed"
+
+    def _working_kinds(
+        self, store: str, since: float, *, trusts_healthcheck: bool = False
+    ) -> set[str]:
+        traffic = self._traffic
+        log, caller = traffic.read(), traffic.node_of(self.name)
+        counts = self._proof.select(
+            log, caller, started=self.started_at, trusts_healthcheck=trusts_healthcheck
+        )
+        callees = traffic.nodes_of(self.services_of(store))
+        return log.working_kinds(caller, callees, since=since, counts=counts)

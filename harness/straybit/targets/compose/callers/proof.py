@@ -1,0 +1,78 @@
+"""Which requests of a service show that it works. This module does no I/O.
+
+Two kinds succeed even if it does not:
+
+- Its `healthcheck` may be a program that opens a connection of its own. Such a connection is
+  recognised by its requests, which are among those of the check's earlier runs.
+- A service reads its settings and its schema at each start. So an early request only counts if it
+  has the shape of one that was seen later in a life of that service.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from functools import reduce
+from operator import and_, or_
+
+from straybit.targets.compose.callers.requests import Request, RequestLog
+
+START_S = 6.0
+"""How long after its start a service is expected to ask what it will not ask again."""
+MAX_SHAPES = 10_000
+
+ConnectionTrace = Counter[str]
+"""How many requests of each shape one connection has at most."""
+_Connection = tuple[str, int]
+
+
+def trace_of(
+    log: RequestLog, caller: str, periods: Sequence[tuple[float, float]]
+) -> ConnectionTrace:
+    """Return what each of these periods had, on connections that began and ended in it."""
+    by_connection = _by_connection(log.requests(caller, since=-math.inf))
+    closed = [own for connection, own in by_connection.items() if not log.is_open(connection)]
+
+    def during(began: float, ended: float) -> ConnectionTrace:
+        inside = (own for own in closed if began <= own[0].began and own[-1].began <= ended)
+        return reduce(or_, map(_trace, inside), Counter())
+
+    return reduce(and_, (during(*period) for period in periods))
+
+
+class RequestProof:
+    """For one container. Without a trace `of_healthcheck`, all its connections are its own."""
+
+    def __init__(self) -> None:
+        self.of_healthcheck: ConnectionTrace | None = None
+        self._usual_shapes: set[str] = set()
+
+    def select(
+        self, log: RequestLog, caller: str, *, started: float, trusts_healthcheck: bool = False
+    ) -> Callable[[Request], bool]:
+        """Return a function that says whether a request counts. `started` is its last start."""
+        requests = log.requests(caller, since=-math.inf)
+        foreign = set() if trusts_healthcheck else self._find_healthchecks(requests)
+        own = [one for one in requests if one.connection not in foreign]
+        later_shapes = {one.shape for one in own if one.began >= started + START_S}
+        if len(self._usual_shapes) < MAX_SHAPES:
+            self._usual_shapes |= later_shapes
+        shapes = self._usual_shapes | later_shapes
+        return lambda one: one.connection not in foreign and one.shape in shapes
+
+    def _find_healthchecks(self, requests: Iterable[Request]) -> set[_Connection]:
+        if not (trace := self.of_healthcheck):
+            return set()
+        return {key for key, own in _by_connection(requests).items() if _trace(own) <= trace}
+
+
+def _by_connection(requests: Iterable[Request]) -> dict[_Connection, list[Request]]:
+    by_connection = defaultdict(list)
+    for request in requests:
+        by_connection[request.connection].append(request)
+    return by_connection
+
+
+def _trace(requests: Iterable[Request]) -> ConnectionTrace:
+    return Counter(request.shape for request in requests)

@@ -1,0 +1,64 @@
+"""The process of a container that gets the signal to stop."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+from straybit.backends.containers.engine import Engine, EngineError
+from straybit.stores.roles import without_emulator
+
+_SHELLS = frozenset({"sh", "ash", "bash", "dash", "ksh", "zsh"})
+_INIT = "docker-init"
+"""What `init: true` adds. It passes the signal on to its child, and to no other process."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class FirstProcess:
+    """Its `program`, and those of its `children`. `caught` is a mask of signals."""
+
+    program: str
+    children: Sequence[str] = ()
+    caught: int = 0
+    is_behind_init: bool = False
+
+    @property
+    def server_of_shell(self) -> str:
+        """If it is a shell, the child that it waits for. A loop that only sleeps has none."""
+        servers = (child for child in self.children if child != "sleep")
+        return next(servers, "") if self.program in _SHELLS else ""
+
+    def handles(self, signal_number: int) -> bool:
+        """Return whether it has a handler. Without one, Linux sends no signal to PID 1."""
+        return bool(self.caught >> (signal_number - 1) & 1)
+
+
+def find_first_process(engine: Engine, id: str) -> FirstProcess | None:
+    """Return None if the engine cannot tell, or the container does not run."""
+    try:
+        pid = engine.inspect(id, "it is gone").state.pid
+        table = engine.ask(lambda api: api.top(id, "-o pid,ppid,caught,args"), "it has no `ps`")
+        return parse_processes(table["Processes"] or (), str(pid))
+    except (EngineError, ValueError, LookupError):
+        return None
+
+
+def parse_processes(rows: Sequence[Sequence[str]], pid: str) -> FirstProcess:
+    """Read rows of a pid, a parent, a mask and a command. Raises ValueError and LookupError."""
+    programs = {row[0]: _program_of(row[-1]) for row in rows}
+    masks = {row[0]: int(row[2], 16) for row in rows}
+    is_behind_init = programs[pid] == _INIT
+    if is_behind_init:
+        pid = [row[0] for row in rows if row[1] == pid][0]  # noqa: RUF015 - an IndexError is wanted
+    return FirstProcess(
+        program=programs[pid],
+        children=[programs[row[0]] for row in rows if row[1] == pid],
+        caught=masks[pid],
+        is_behind_init=is_behind_init,
+    )
+
+
+def _program_of(command: str) -> str:
+    """The arguments may have a password."""
+    return PurePosixPath(without_emulator(command).split()[0]).name.rstrip(":")

@@ -1,0 +1,52 @@
+"""The visitor: straybit's own container in the networks of a copy, for the user's commands."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from straybit.backends.containers.containers import Containers
+from straybit.backends.containers.engine import Engine
+from straybit.chaos.history.visitor import VISITOR
+from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
+
+_WITH_STRICT_CURL = ("prepare", "write", "read")
+_STRICT_CURL = r"""
+curl() {
+    local reply=$HOME/.reply-$BASHPID words
+    command curl --silent --show-error "$@" --no-fail --fail-with-body >"$reply"
+    local status=$?
+    if ((status == 0)); then
+        cat "$reply"
+    elif [[ -s $reply ]]; then
+        read -rd '' -a words < <(head -c 20000 "$reply" | sed 's/<[^>]*>/ /g')
+        words="${words[*]:0:16}"
+        echo "The reply begins with: ${words:0:300}" >&2
+    fi
+    rm -f "$reply"
+    return $status
+}
+export -f curl
+"""
+"""A line that was copied from a browser would take an error's page for a success."""
+
+
+class Visitor(Containers):
+    """The container with this id. No fault hits it, so its events are not followed."""
+
+    def __init__(self, engine: Engine, id: str) -> None:
+        super().__init__(engine, label="")
+        self._containers = {VISITOR: id}
+        self.add([VISITOR])
+        self._shells = ContainerShells(engine, self)
+
+    def run(self, command: UserCommand) -> str:
+        """See `ContainerShells.run`. A browser's "Copy as cURL" quotes for bash."""
+        if command.key in _WITH_STRICT_CURL:
+            options = "set -o pipefail\n" if command.key == "write" else ""
+            command = replace(command, text=f"{_STRICT_CURL}{options}{command.text}")
+        return self._shells.run(VISITOR, replace(command, shell="bash"))
+
+    def close(self) -> None:
+        """End its shells."""
+        self._shells.close()
+        super().close()

@@ -1,0 +1,47 @@
+"""The key `own_data` of a description: the services whose files and SQLite are compared."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from fnmatch import fnmatchcase
+
+import msgspec
+
+from straybit.targets.compose.description.errors import DescriptionError, shown
+
+EXAMPLE = "{web: {exempt: [/app/cache]}}"
+
+
+class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """`exempt` has files, folders and tables (`FILE:TABLE`) that may be lost, or patterns."""
+
+    exempt: tuple[str, ...] = ()
+
+    @property
+    def patterns(self) -> tuple[str, ...]:
+        """The same, as the paths of folders are compared."""
+        return tuple(pattern.rstrip("/") or pattern for pattern in self.exempt)
+
+    def is_exempt(self, name: str) -> bool:
+        """Return whether a table may be lost."""
+        return any(name == pattern or fnmatchcase(name, pattern) for pattern in self.exempt)
+
+
+def find_mistakes(
+    own_data: Mapping[str, OwnDataSettings], *, is_copy: bool
+) -> Iterator[DescriptionError]:
+    """Yield an error for each."""
+    if own_data and not is_copy:
+        message = (
+            "own_data: straybit reads these files only in a copy. "
+            "Remove that key, or add `copy: true`."
+        )
+        yield DescriptionError(message, ["own_data"])
+    for service, settings in own_data.items():
+        for pattern in settings.patterns:
+            if not pattern.startswith(("/", "*")):
+                message = (
+                    f"own_data.{service}.exempt: write {shown(pattern)!r} as a whole path in the "
+                    "container, such as /app/cache, or as a pattern, such as `*.log`."
+                )
+                yield DescriptionError(message, ["own_data", service, "exempt"])

@@ -1,0 +1,78 @@
+"""Where an application keeps its data, in sentences and as JSON. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from posixpath import dirname
+from typing import Literal
+
+import msgspec
+
+from straybit.chaos.checkers.messages.wording import count_of
+from straybit.chaos.faults.disk_outage import format_size
+from straybit.chaos.history.own_data import Place
+from straybit.targets.compose.description.mounts import describe_move
+from straybit.targets.compose.evidence.own_data_advice import suggest_volumes
+
+FORMAT = 1
+MAX_OTHER_FOLDERS = 3
+"""How many folders of a service are printed that neither survive, nor are known to be data."""
+
+
+class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
+    """A store, an SQLite file or a folder. A folder `is_data` if a row names one of its files."""
+
+    service: str
+    kind: Literal["store", "sqlite", "folder"]
+    path: str
+    place: Place
+    files: int
+    size: int
+    is_data: bool = True
+
+    @property
+    def survives(self) -> bool:
+        """Whether it is still there after `down` and `up`."""
+        return self.place is Place.MOUNT
+
+    def __str__(self) -> str:
+        what = {
+            "store": f"its store in {self.path}",
+            "sqlite": f"the SQLite file {self.path}",
+            "folder": f"{count_of(self.files, 'file')} in {self.path}",
+        }[self.kind]
+        return f"{self.service} keeps {what} ({format_size(self.size)})"
+
+    def describe_risk(self) -> str:
+        """Return why a new container loses it, with the line that prevents that."""
+        folder = dirname(self.path) if self.kind == "sqlite" else self.path
+        remedy = suggest_volumes(self.service, [folder])
+        move = describe_move(self.service, folder)
+        return f"{self}, which is {self.place}. Add `{remedy}`. {move}"
+
+
+def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
+    """Yield a line for each. Of the folders that may be caches, only the first few get one."""
+    others = Counter[str]()
+    for one in places:
+        if one.survives:
+            yield f"{one}. That survives `down` and `up`."
+        elif one.is_data:
+            yield f"{one}, {one.place}. `down` and `up` lose that."
+        else:
+            others[one.service] += 1
+            if others[one.service] <= MAX_OTHER_FOLDERS:
+                yield f"{one}, {one.place}. `down` and `up` lose that; it may be no data."
+    for service, count in others.items():
+        if (more := count - MAX_OTHER_FOLDERS) > 0:
+            yield f"{service} has {count_of(more, 'smaller folder')} like that."
+
+
+def as_json(places: Sequence[DataPlace]) -> bytes:
+    """Return the list as `init --data-json` writes it."""
+    entries = [
+        msgspec.structs.asdict(one) | {"place": one.place.name.lower(), "survives": one.survives}
+        for one in places
+    ]
+    return msgspec.json.format(msgspec.json.encode({"format": FORMAT, "data": entries})) + b"\n"

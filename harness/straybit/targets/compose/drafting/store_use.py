@@ -1,0 +1,186 @@
+"""Find out which requests the services of the application keep sending to their stores."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
+
+from straybit.backends.clock import LIVE
+from straybit.targets.compose.attach.trial_links import ComposeLinks
+from straybit.targets.compose.callers.proof import RequestProof
+from straybit.targets.compose.callers.requests import SETTLE_S
+from straybit.targets.compose.callers.traffic import CallerTraffic
+from straybit.targets.compose.callers.watch import PERIOD_S
+from straybit.targets.compose.containers.health import ContainerHealth
+from straybit.targets.compose.description.callers import ANY, KINDS, SUBSCRIBE, Page
+from straybit.targets.compose.drafting.neighbours import Neighbours
+from straybit.targets.compose.drafting.page_search import TELLING_CHECKS, Period
+from straybit.targets.compose.drafting.seen import TriedStore
+from straybit.targets.compose.network.traffic import link_ends
+
+
+class MayWriteError(Exception):
+    """A GET has caused something other than reads."""
+
+
+class StoreUse:
+    """Collects the kinds of request that can be required. A store goes by its first node.
+
+    Methods raise BackendError and ProxyError.
+    """
+
+    def __init__(
+        self,
+        neighbours: Neighbours,
+        names: Sequence[str],
+        stores: Sequence[TriedStore],
+        links: ComposeLinks,
+    ) -> None:
+        self._neighbours = neighbours
+        self._names = names
+        self._links = links
+        self._ways: Mapping[str, Collection[str]] = {
+            store.settings.nodes[0]: (*store.settings.nodes, *store.settings.proxies)
+            for store in stores
+        }
+        self._traffic = CallerTraffic(neighbours.services, links.server, names)
+        self._proofs = {name: RequestProof() for name in names}
+        self._kinds: dict[tuple[str, str], set[str]] = defaultdict(set)
+        self._busy: set[str] = set()
+
+    def record(self) -> None:
+        """Also record the links that were unused so far."""
+        for link, proxy in self._links.server.proxies().items():
+            if link_ends(link)[0] in self._names and not proxy.toxics:
+                self._links.observe(link)
+                self._links.server.cut(link)
+
+    def _stores_of(self, name: str) -> list[str]:
+        return [store for store, way in self._ways.items() if self._neighbours.may_call(name, way)]
+
+    def _behind(self, name: str) -> list[str]:
+        """Return a service, and those to which it may pass a request on."""
+        reached = [name]
+        for one in reached:
+            callees = self._neighbours.callees_of(one)
+            reached += [other for other in self._names if other in callees and other not in reached]
+        return reached
+
+    def _common(
+        self, name: str, store: str, periods: Sequence[Period], *, is_own: bool
+    ) -> set[str]:
+        """Return the kinds that have succeeded in each period."""
+        traffic = self._traffic
+        log, caller = traffic.read(), traffic.node_of(name)
+        proof = self._proofs[name] if is_own else RequestProof()
+        counts = proof.select(log, caller, started=-math.inf)
+        working = partial(
+            log.working_kinds, caller, traffic.nodes_of(self._ways[store]), counts=counts
+        )
+        return set.intersection(*(working(since=since, until=until) for since, until in periods))
+
+    # -- what the services send by themselves ------------------------------------------------------
+
+    def watch(self, say: Callable[[str], None]) -> None:
+        """Start anew with the kinds that succeed in each of two periods.
+
+        A library pings by itself, so that only counts as the effect of a check.
+        """
+        self._kinds.clear()
+        if not (names := list(filter(self._stores_of, self._names))):
+            return
+        say(f"Watching the requests of {', '.join(names)} for {2 * PERIOD_S:g} s.")
+        began = LIVE.now()
+        health = ContainerHealth(self._neighbours.services)
+        LIVE.pause(2 * PERIOD_S)
+        for name in filter(health.has_healthcheck, names):
+            trace = self._traffic.trace(name, partial(health.failure_of, name))
+            self._proofs[name].of_healthcheck = trace
+        periods = [(began, began + PERIOD_S), (began + PERIOD_S, began + 2 * PERIOD_S)]
+        for name in self._names:
+            for store in self._ways:
+                self._kinds[name, store] = self._common(name, store, periods, is_own=True) - {ANY}
+        self._busy = {name for (name, _), kinds in self._kinds.items() if kinds - {SUBSCRIBE}}
+
+    # -- what a check causes -----------------------------------------------------------------------
+
+    def try_health(self, name: str, health: ContainerHealth) -> None:
+        """Add what the check of its health makes the service itself send."""
+        if not self.has_unreached_store(name):
+            return
+        health.failure_of(name)  # it may meet a connection that attaching has closed
+        periods = []
+        for _ in range(TELLING_CHECKS):
+            began = LIVE.now()
+            if health.failure_of(name):
+                return
+            periods.append((began, LIVE.now()))
+        self.add_causes(name, periods, is_own=True)
+
+    def add_causes(self, name: str, periods: Sequence[Period], *, is_own: bool = False) -> bool:
+        """Add what a check of a service has caused, and return whether that was anything new."""
+        if not self._ways:
+            return False
+        LIVE.pause(1.5 * SETTLE_S)
+        is_new = False
+        for other in self._behind(name):
+            for store in filter(partial(self._is_unreached, other), self._ways):
+                kinds = self._kinds[other, store]
+                caused = self._common(other, store, periods, is_own=is_own) - {SUBSCRIBE} - kinds
+                kinds |= caused
+                is_new |= bool(caused)
+        return is_new
+
+    def _is_unreached(self, name: str, store: str) -> bool:
+        return self._kinds[name, store] <= {SUBSCRIBE, ANY}
+
+    def has_unreached_store(self, name: str) -> bool:
+        """Return whether a page of this service could show more than is known."""
+        pairs = ((other, store) for other in self._behind(name) for store in self._stores_of(other))
+        return any(self._is_unreached(*pair) for pair in pairs)
+
+    def can_see_writes(self, name: str) -> bool:
+        """Among the requests of a busy service, nobody can tell those of a GET."""
+        return self.has_unreached_store(name) and self._busy.isdisjoint(self._behind(name))
+
+    def require_reads(self, name: str, page: Page, since: float) -> None:
+        """Raise MayWriteError if the GET that has just ended has caused anything else."""
+        LIVE.pause(1.5 * SETTLE_S)
+        log = self._traffic.read()
+        callers = map(self._traffic.node_of, self._behind(name))
+        requests = (one for caller in callers for one in log.requests(caller, since=since))
+        if any(one.kind not in ("read", ANY) or one.is_opaque for one in requests):
+            raise MayWriteError(f"a GET of {page} may have changed data, so it is not repeated")
+
+    # -- the result --------------------------------------------------------------------------------
+
+    def is_connected(self, name: str) -> bool:
+        """Return whether a service has a connection to any store."""
+        return any(self._neighbours.is_connected(name, way) for way in self._ways.values())
+
+    def has_lost_store(self, name: str) -> bool:
+        """Return whether a service has called a store, and no longer does."""
+        neighbours = self._neighbours
+        return any(
+            neighbours.has_called(name, way) and not neighbours.is_connected(name, way)
+            for store, way in self._ways.items()
+            if not self._kinds[name, store]
+        )
+
+    def requests_of(self, name: str) -> dict[str, tuple[str, ...]]:
+        """Return the kinds by store, without those that another one implies."""
+        requests = {}
+        for store in self._ways:
+            kinds = self._kinds[name, store]
+            implied = {ANY} if kinds - {ANY, SUBSCRIBE} else set()
+            if "fetch" in kinds:
+                implied.add(SUBSCRIBE)
+            if kinds:
+                requests[store] = tuple(kind for kind in KINDS if kind in kinds - implied)
+        return requests
+
+    def unchecked_stores(self, name: str) -> tuple[str, ...]:
+        """Return those that it is known to use, and that no check has made it use."""
+        return tuple(store for store in self._stores_of(name) if not self._kinds[name, store])

@@ -1,0 +1,31 @@
+"""Write the values and comments of a description. This module does no I/O."""
+
+from __future__ import annotations
+
+import json
+import re
+import textwrap
+from collections.abc import Iterable, Iterator
+
+COMMENT_WIDTH = 94
+
+_PLAIN_SCALAR = re.compile(r"(?!(?:true|false|null)$)[a-z][\w.-]*", re.IGNORECASE | re.ASCII)
+
+
+def scalar(value: str | int) -> str:
+    """Return a value as compose must find it in a file."""
+    if isinstance(value, str) and _PLAIN_SCALAR.fullmatch(value):
+        return value
+    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
+
+
+def sequence(names: Iterable[str | int]) -> str:
+    """Return a list on one line."""
+    return f"[{', '.join(map(scalar, names))}]"
+
+
+def comment(text: str, *, indent: str = "") -> Iterator[str]:
+    """Yield the lines of a comment."""
+    printable = "".join(char if char.isprintable() else " " for char in text)
+    for line in textwrap.wrap(printable, COMMENT_WIDTH):
+        yield f"{indent}# {line}"

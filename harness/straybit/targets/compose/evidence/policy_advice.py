@@ -1,0 +1,29 @@
+"""What to say about missing `restart` policies. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from straybit.chaos.history.records import Diagnosis
+
+NOTHING_COMES_BACK = (
+    "No service has a `restart` policy, so nothing would come back by itself after a reboot"
+)
+
+
+def explain_missing_policy(
+    services: Collection[str], *, may_be_optional: Collection[str]
+) -> Diagnosis:
+    """Return the diagnosis for services that the engine has not started."""
+    names = " and ".join(services)
+    verb, pronoun = ("has", "it") if len(services) == 1 else ("have", "them")
+    lines = [f"give {names} `restart: unless-stopped` in the compose file."]
+    lines += [
+        f"If your application does not need {name}, write `optional: true` in callers.{name}."
+        for name in may_be_optional
+    ]
+    return Diagnosis(
+        f"{names} {verb} no `restart` policy, so the engine does not start {pronoun} after a "
+        "reboot. It ignores `depends_on` then.",
+        "\n".join(lines),
+    )

@@ -1,0 +1,139 @@
+"""Let compose stop, replace and start the containers of a copy that is under test."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+
+import msgspec
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import KILL_TIMEOUT_S, service_of
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import ComposeCall
+from straybit.chaos.errors import UnsupportedError
+from straybit.quoting import gate
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.group import STARTED
+from straybit.targets.compose.containers.programs import JOB_S
+from straybit.targets.compose.containers.replacement_watch import EVENT_POLL_S, EVENT_TIMEOUT_S
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit.waiting import waiting_for
+
+UP_TIMEOUT_S = 300.0
+"""How long `up` may wait for health checks and jobs."""
+JOB_POLL_S = 0.2
+
+
+def require_copy(system: ComposeSystem, fault: str) -> ApplicationCopy:
+    """Return the sealed copy that the tests run on. Raises UnsupportedError."""
+    services = system.backend.services
+    if services.copy is None:
+        raise UnsupportedError(
+            f"{fault} would stop your own application, so it needs `copy: true` in x-straybit"
+        )
+    return services.copy
+
+
+class ComposeCommands:
+    """With `with_jobs`, they also run the jobs that the original has finished.
+
+    Methods raise BackendError.
+    """
+
+    def __init__(self, system: ComposeSystem, copy: ApplicationCopy, *, with_jobs: bool) -> None:
+        self._services = system.backend.services
+        self._guardian = system.disks.guardian
+        self._copy = copy
+        self._with_jobs = with_jobs
+        self._command = copy.compose_whole if with_jobs else copy.compose
+
+    @property
+    def _selection(self) -> list[str]:
+        running = sorted(set(map(service_of, self._services.names)))
+        return (
+            sorted({*running, *self._copy.with_jobs})
+            if self._with_jobs
+            else ["--no-deps", *running]
+        )
+
+    @contextmanager
+    def stopping(self, names: Collection[str]) -> Iterator[None]:
+        """Excuse the exit of any container during the block, which must stop these."""
+        services = self._services
+        running = [name for name in services.names if services.ended(name) is None]
+        for name in names:
+            services.note_first_process(name)
+        for name in running:
+            services.expect_exit(name)
+        self._copy.note_volumes()
+        try:
+            yield
+            services.wait(names, KILL_TIMEOUT_S)
+        finally:
+            for name in running:
+                if name not in names and services.status(name) == "running":
+                    services.expect_no_exit(name)
+
+    def down(self) -> None:
+        """Stop and remove all containers."""
+        with waiting_for("`docker compose down`"):
+            self._guardian.do(self._copy.compose_whole("down", "--remove-orphans"))
+
+    def create(self, *options: str) -> None:
+        """Do all of `up` but the starts, and verify that no container has the user's files."""
+        copy, services = self._copy, self._services
+        with waiting_for("compose to create the containers"):
+            self._guardian.do(self._command("up", "--no-start", *(options or self._selection)))
+        copy.note_volumes()
+        summaries = copy.by_name()
+        for summary in summaries.values():
+            copy.require_separation(summary.id)
+        ids = {summary.id for summary in summaries.values()}
+
+        def is_followed() -> bool:
+            return ids.issuperset(map(services.id_of, services.names))
+
+        if not LIVE.wait_until(is_followed, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S):
+            raise EngineError("the engine has not reported the new containers")
+
+    def up(self) -> str:
+        """Start all that `create` has made. Return compose's error, or an empty string."""
+        services = self._services
+        services.leaving.update(name for name in services if name not in services.names)  # jobs
+        call = self._command("up", "--detach", "--no-recreate", *self._selection)
+        error = self._try(msgspec.structs.replace(call, budget_s=UP_TIMEOUT_S))
+        services.replacements.catch_up()
+        LIVE.wait_until(self._are_starts_known, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
+        for name in filter(services.is_down_on_purpose, services.names):
+            services.expect_no_exit(name)
+        if self._with_jobs and not error:
+            with waiting_for("the jobs to finish", JOB_S):
+                LIVE.wait_until(self._have_jobs_finished, JOB_S, every_s=JOB_POLL_S)
+        return error
+
+    def _try(self, call: ComposeCall) -> str:
+        try:
+            with waiting_for("`docker compose up`", call.budget_s):
+                self._guardian.do(call)
+        except EngineError as error:
+            return gate.mask(str(error))
+        return ""
+
+    def _are_starts_known(self) -> bool:
+        services = self._services
+        waiting = filter(services.is_down_on_purpose, services.names)
+        return not any(services.status(name) in STARTED for name in waiting)
+
+    def _have_jobs_finished(self) -> bool:
+        jobs = (
+            one for name, one in self._copy.by_name().items() if name not in self._services.names
+        )
+        return not any(job.state in STARTED for job in jobs)
+
+    def describe_failed_jobs(self) -> Iterator[str]:
+        """Yield a clause for each job that has exited with an error."""
+        for name, summary in self._copy.by_name().items():
+            details = None if name in self._services.names else self._copy.inspect(summary.id)
+            if details and details.state.exit_code:
+                yield f"the job {name} exited with status {details.state.exit_code}"

@@ -1,0 +1,102 @@
+"""`docker compose down` and `up` on a whole copy."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.chaos.durations import format_duration
+from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.maintenance import ApplicationChange
+from straybit.targets.compose.disks.data_folders import DataFolder
+from straybit.targets.compose.maintenance.advice import diagnose
+from straybit.targets.compose.maintenance.forced_stops import Stop
+from straybit.targets.compose.maintenance.left_behind import find_in_own_layer, find_left_behind
+from straybit.targets.compose.maintenance.whole.compose_commands import (
+    ComposeCommands,
+    require_copy,
+)
+from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
+from straybit.targets.compose.system.node_disks import explaining
+from straybit.targets.compose.system.system import ComposeSystem
+
+
+class WholeDownAndUp(ApplicationChange):
+    """See `ApplicationChange`."""
+
+    def __init__(self, system: ComposeSystem, fault: str) -> None:
+        self._copy = require_copy(system, fault)
+        self._system = system
+        self._host = system.backend
+        self._services = system.backend.services
+        self._explaining = partial(explaining, fault)
+        self._compose = ComposeCommands(system, self._copy, with_jobs=True)
+        self.nodes = self._host.tested_nodes()
+        self._holders: dict[str, ContainerDetails] = {}
+        self._in_layers: dict[str, list[DataFolder]] = {}
+        self._stops: list[Stop] = []
+        self._up_s = 0.0
+        self._error = ""
+
+    def prepare(self) -> None:
+        """See ApplicationChange."""
+        self._system.disks.is_damaged = True
+
+    def stop(self) -> None:
+        """The old containers are gone afterwards, so their data is looked for first."""
+        services = self._services
+        with self._explaining():
+            self._holders = {name: services.details[name] for name in self._host.holders()}
+            for name, details in self._holders.items():
+                self._in_layers[name] = find_in_own_layer(services, name, details)
+            with self._compose.stopping(services.names):
+                self._compose.down()
+            self._stops = [
+                Stop.of(services, one, self._host.node_of(one)) for one in services.names
+            ]
+            self._compose.create()
+
+    def start(self) -> str:
+        """See ApplicationChange."""
+        began = LIVE.now()
+        with self._explaining():
+            self._error = self._compose.up()
+        self._up_s = LIVE.now() - began
+        self._host.investigate = Inquiry(self._system, self._copy, follows_depends_on=True)
+        return self._error
+
+    def describe_effect(self) -> str:
+        """See ApplicationChange."""
+        lines = [stop.describe() for stop in self._stops]
+        with suppress(BackendError):
+            lines += self._compose.describe_failed_jobs()
+        return "; ".join([*filter(None, lines), f"`up` took {format_duration(self._up_s)}"])
+
+    def diagnose(self) -> Diagnosis | None:
+        """Data that is left behind is lost however cleanly its server has stopped."""
+        with suppress(BackendError):  # advice must not change a verdict
+            if self._holders:
+                disks = self._system.disks
+                left = find_left_behind(self._services, disks, self._holders, self._in_layers)
+                if diagnosis := diagnose(left, self._copy.model.get("volumes") or ()):
+                    return diagnosis
+        with_data = (one for one in self._stops if service_of(one.node) in self._holders)
+        return next(filter(None, map(Stop.diagnose, with_data)), None)
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """Compose never starts the services that wait for a job which has failed."""
+        with suppress(BackendError):
+            for failure in self._compose.describe_failed_jobs() if self._error else ():
+                return Diagnosis(
+                    f"`up` runs each job again, and {failure}. What depends on it never started.",
+                    "let that job succeed when its work is done already.",
+                )
+        return None
+
+    def quote_log(self) -> str:
+        """Return what has made `up` fail, such as a job."""
+        return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""

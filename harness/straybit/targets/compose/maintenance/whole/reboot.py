@@ -1,0 +1,167 @@
+"""A power failure of a whole copy, and the starts that the engine would make after it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.maintenance import Machine
+from straybit.targets.announce import announce
+from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.stops import halt
+from straybit.targets.compose.disks.volumes import mounts_of, volumes_in
+from straybit.targets.compose.evidence.policy_advice import (
+    NOTHING_COMES_BACK,
+    explain_missing_policy,
+)
+from straybit.targets.compose.maintenance.order import StartOrder
+from straybit.targets.compose.maintenance.whole.compose_commands import (
+    ComposeCommands,
+    require_copy,
+)
+from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
+from straybit.targets.compose.system.node_disks import ContainerDisks, explaining
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit.waiting import waiting_for
+from straybit_faults.disk.private.protocol import CutResult
+from straybit_faults.disk.protocol import NodeMounts
+
+
+class _AllDisks(ContainerDisks):
+    """The private disks of a whole copy, which may have none. `halt` kills all its containers."""
+
+    why_none = ""
+    """Why the engine allows none, although the copy has volumes."""
+
+    def _find_mounts(self, containers: Sequence[str]) -> Mapping[str, NodeMounts]:
+        mounts = {name: mounts_of(self._services.details[name]) for name in containers}
+        if not volumes_in(*mounts.values()):
+            return {}
+        try:
+            covered = self._disks.private.covers.volumes
+        except VolumeRefusedError as error:
+            self.why_none = str(error)
+            return {}
+        for own in mounts.values():
+            own.update({point: None for point, volume in own.items() if volume not in covered})
+        return {name: own for name, own in mounts.items() if volumes_in(own)}
+
+    def prepare(self) -> None:
+        if self.nodes:
+            super().prepare()
+
+    def halt(self) -> None:
+        with self._explaining():
+            halt(self._services, self._services.names)
+
+    def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
+        return super().cut_power(is_torn=is_torn, is_control=is_control) if self.nodes else {}
+
+
+class CopyMachine(Machine):
+    """See `Machine`."""
+
+    def __init__(self, system: ComposeSystem, fault: str, *, stores_late_s: float) -> None:
+        self._copy = require_copy(system, fault)
+        self._system = system
+        self._host = host = system.backend
+        self._services = host.services
+        self._explaining = partial(explaining, fault)
+        self._stores_late_s = stores_late_s
+        self.nodes = host.tested_nodes()
+        everybody = list(map(host.node_of, self._services.names))
+        self.disks: _AllDisks = _AllDisks(system, everybody, fault, halts=False)
+        self.holders = [one for one in map(host.node_of, host.holders()) if one in self.disks.nodes]
+        self._left_down: list[str] = []
+        self._error = ""
+
+    def prepare(self) -> None:
+        """See ApplicationChange."""
+        self.disks.prepare()
+        self._system.disks.is_damaged = True
+        if reason := self.disks.why_none:
+            sentence = f"The reboot loses no unsynced data, as a power failure would: {reason}."
+            if sentence not in self._host.other_gaps:
+                announce(sentence)
+            self._add_gap(sentence)
+            return
+        for name in self._host.holders():
+            if self._host.node_of(name) not in self.holders:
+                self._add_gap(f"A power failure of {name}'s data: that is in no volume.")
+
+    def _add_gap(self, sentence: str) -> None:
+        self._host.other_gaps[sentence] = None
+
+    def stop(self) -> None:
+        """See ApplicationChange."""
+        self.disks.halt()
+
+    def start(self) -> str:
+        """See ApplicationChange."""
+        needed = [name for name in self._services.names if name not in self._host.callers.optional]
+        has_policies = any(map(self._comes_back, needed))
+        with self._explaining():
+            if has_policies:
+                self._start_as_engine()
+            else:
+                self._start_with_compose()
+        self._host.investigate = Inquiry(
+            self._system, self._copy, follows_depends_on=not has_policies
+        )
+        return self._error
+
+    def _comes_back(self, name: str) -> bool:
+        """Docker records all that were running as failed, so even `on-failure` starts them."""
+        return self._services.details[name].host_config.restart_policy.is_set
+
+    def _start_with_compose(self) -> None:
+        sentence = f"{NOTHING_COMES_BACK}. The test has started them with `up`."
+        if sentence not in self._host.other_gaps:
+            announce(sentence)
+        self._add_gap(sentence)
+        compose = ComposeCommands(self._system, self._copy, with_jobs=True)
+        compose.create()
+        self._error = compose.up()
+
+    def _start_as_engine(self) -> None:
+        """The engine starts all at once, so any order can happen. This is the worst one."""
+        services = self._services
+        guests = {one for name in services.names for one in services.with_guests([name])[1:]}
+        hosts = [name for name in services.names if name not in guests and self._comes_back(name)]
+        callers = services.description.callers
+        stores = [name for name in self._host.holders() if service_of(name) not in callers]
+        late = self._system.disks.in_start_order([name for name in hosts if name in stores])
+        others = [name for name in hosts if name not in late]
+        early = list(StartOrder(others, self._copy.model["services"]).starts())[::-1]
+
+        self._start(early)
+        if early and late:
+            with waiting_for("the stores, which start late", self._stores_late_s):
+                LIVE.pause(self._stores_late_s)
+        self._start(late)
+        for name in filter(services.is_down_on_purpose, services.names):
+            services.expect_no_exit(name)
+            if name in self._host.callers.optional:
+                announce(f"{name} has no `restart` policy, so it stays down after a reboot.")
+            elif not self._comes_back(name):
+                self._left_down.append(name)
+                services.left_down.add(name)
+
+    def _start(self, hosts: Sequence[str]) -> None:
+        for name in filter(self._comes_back, self._services.with_guests(hosts)):
+            self._services.start(name)
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """See ApplicationChange."""
+        if not (down := sorted(set(map(service_of, self._left_down)))):
+            return None
+        called = {link.callee for link in self._host.callers.links}
+        uncalled = self._services.description.callers.keys() - called
+        return explain_missing_policy(down, may_be_optional=sorted(uncalled & set(down)))
+
+    def quote_log(self) -> str:
+        """Return what has made `up` fail, such as a job."""
+        return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""

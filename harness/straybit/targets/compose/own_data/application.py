@@ -1,0 +1,165 @@
+"""All that the services of `own_data` keep, from one trial to the next."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, suppress
+from functools import cached_property, partial
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.workload.connections.store import DataWatch
+from straybit.stores.own_data.sqlite import read_texts
+from straybit.targets.compose.attach.trial_links import ComposeLinks
+from straybit.targets.compose.callers.watch import CallerWatch
+from straybit.targets.compose.containers.image import proxy_image
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.evidence.recent_logs import lines_since
+from straybit.targets.compose.own_data.census import Census
+from straybit.targets.compose.own_data.databases import DatabaseWatch, SqliteFile
+from straybit.targets.compose.own_data.fates import FileHistory
+from straybit.targets.compose.own_data.files import FileWatch
+from straybit.targets.compose.own_data.reader import (
+    FileReader,
+    list_storages,
+    read_sqlite,
+    reading_files,
+)
+from straybit.targets.compose.own_data.witness import StoreTraffic, StoreWitness, is_store
+from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.waiting import waiting_for
+
+MAX_READERS_AT_ONCE = 4
+
+
+class ApplicationData:
+    """Also the `References` of its files. `stores` may still be filled."""
+
+    def __init__(
+        self,
+        services: ComposeServices,
+        links: ComposeLinks,
+        callers: CallerWatch,
+        stores: Sequence[DrivenStore],
+    ) -> None:
+        self._services = services
+        self._links = links
+        self._callers = callers
+        self._stores = stores
+        self._histories: dict[str, FileHistory] = defaultdict(FileHistory)
+        self._databases: dict[tuple[str, str], SqliteFile] = {}
+
+    @cached_property
+    def _image(self) -> str:
+        return proxy_image(self._services.application.engine, lambda _: None)
+
+    @property
+    def _names(self) -> list[str]:
+        described = self._services.description.own_data
+        return [name for name in self._services.names if service_of(name) in described]
+
+    def take_censuses(
+        self, names: Sequence[str], *, with_digests: bool = False
+    ) -> dict[str, Census | str]:
+        """Return that of each container, or why it has none. A shared volume is in the first."""
+        services = self._services
+        results: dict[str, Census | str] = {}
+
+        def take(name: str, without: Collection[str]) -> None:
+            settings = services.description.own_data.get(service_of(name))
+            try:
+                details = services.inspect(name)
+                storages = list_storages(services, details, without=without)
+                with reading_files(services, name, details, self._image) as reader:
+                    results[name] = reader.take_census(
+                        storages, settings.patterns if settings else (), with_digests=with_digests
+                    )
+            except BackendError as error:
+                results[name] = str(error)
+
+        stores = (name for name in services.names if name not in names and is_store(services, name))
+        taken = {volume for name in stores for volume in services.details[name].volumes}
+        tasks = []
+        for name in names:
+            tasks.append(partial(take, name, frozenset(taken)))
+            mounts = services.details[name].mounts
+            taken.update(mount.name for mount in mounts if mount.name and mount.is_writable)
+        with waiting_for("the application's files to be listed"):
+            LIVE.together(tasks, at_once=MAX_READERS_AT_ONCE)
+        return {name: results[name] for name in names}
+
+    def open_reader(self, name: str) -> AbstractContextManager[FileReader]:
+        """Return what reads the files of a running container. Raises BackendError."""
+        return reading_files(self._services, name, self._services.inspect(name), self._image)
+
+    def _databases_in(self, name: str, census: Census) -> Iterator[SqliteFile]:
+        for path in census.databases:
+            yield self._databases.setdefault((name, path), SqliteFile(self._services, name, path))
+
+    def learn(self) -> None:
+        """Read all before the baseline runs, which then show what changes by itself."""
+        if not self._services.description.own_data:
+            return
+        for name, census in self.take_censuses(self._names).items():
+            if isinstance(census, Census):
+                self._histories[name].add(census)
+                for file in self._databases_in(name, census):
+                    with suppress(OSError, BackendError):  # each trial reports that
+                        file.read_at_rest()
+        for store in self._stores:
+            if store.data.has_tables:
+                traffic = StoreTraffic(self._services, self._links, store)
+                store.data.new_witness = partial(StoreWitness, traffic)
+
+    def watch(self) -> list[DataWatch]:
+        """Read all before a trial."""
+        services = self._services
+        if not (names := self._names):
+            return []
+        watches: list[DataWatch] = []
+        for name, census in self.take_censuses(names, with_digests=True).items():
+            resting = None
+            if isinstance(census, Census):
+                resting = self._histories[name].add(census)
+                watches += [DatabaseWatch(one, census) for one in self._databases_in(name, census)]
+            watches.append(
+                FileWatch(
+                    store=name,
+                    services=services,
+                    resting=resting,
+                    why_unread=census if isinstance(census, str) else "",
+                    open_reader=partial(reading_files, services, name, image=self._image),
+                    references=self,
+                )
+            )
+        return watches
+
+    # -- who names a file --------------------------------------------------------------------------
+
+    def read_rows(self) -> Iterator[str]:
+        """See `References`."""
+        for store in self._stores:
+            yield from store.data.read_texts()
+        yield from self.read_texts_in(self._databases)
+
+    def read_texts_in(self, databases: Iterable[tuple[str, str]]) -> Iterator[str]:
+        """Yield those in some SQLite files, each with its container."""
+        services = self._services
+        for name, path in databases:
+            with suppress(OSError, BackendError):
+                engine = services.application.engine
+                yield from read_texts(read_sqlite(engine, services.inspect(name), path))
+
+    def read_links(self) -> dict[str, Callable[[], None]]:
+        """See `References`."""
+        return self._callers.read_addresses()
+
+    def misses(self, name: str, folders: Collection[str], since: float) -> Collection[str]:
+        """See `References`. A page may also fail for lack of a store, so this asks for more."""
+        if not (answers := self._callers.find_changed_answers(name)):
+            return ()
+        log = "\n".join(lines_since(self._services, name, since))
+        named = [folder for folder in folders if f"{folder}/" in log]
+        return named or (folders if any(answer.is_not_found for answer in answers) else ())

@@ -1,0 +1,129 @@
+"""Read the files of a running container of a copy. Its image needs no tools for that."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import replace
+
+from tenacity import Retrying, retry_if_exception_type, stop_after_delay, wait_exponential
+
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.covers import CONFINEMENT
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.files import read_file
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.chaos.history.own_data import Place
+from straybit.engine.state.readers.sqlite_image import UnsettledError, read_image
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.disks.agent import AgentProcess
+from straybit.targets.compose.disks.saved_volumes import agent_labels
+from straybit.targets.compose.own_data.census import LAYER, Census, Storage, choose_sample
+from straybit_faults.disk import census_protocol as protocol
+from straybit_faults.disk.census_protocol import FileList, FileStatus, FileTraits
+
+MAX_FILES = 1_000_000
+MAX_DATABASES = 20
+"""Of one container. Any others are compared as plain files."""
+SETTLE_S = 5.0
+"""How long a database is read again and again, until it is the same twice."""
+
+
+class FileReader:
+    """For one start of a container. Methods raise BackendError."""
+
+    def __init__(self, agent: AgentProcess, details: ContainerDetails) -> None:
+        self._agent = agent
+        self._details = details
+
+    def take_census(
+        self, storages: Mapping[str, Storage], exempt: Sequence[str], *, with_digests: bool
+    ) -> Census:
+        """List its files in these storages."""
+        points = tuple(point for point in storages if point != LAYER)
+        request = protocol.ListFiles(points, self._details.created_unix, tuple(exempt), MAX_FILES)
+        listed = self._agent.ask(request, FileList)
+        census = Census(
+            storages=storages,
+            all_files=listed.files,
+            databases=sorted(listed.databases)[:MAX_DATABASES],
+            started=int(self._details.state.started_unix * 1e9),
+            is_complete=listed.is_complete,
+        )
+        if not with_digests:
+            return census
+        return replace(census, digests=self.hash(choose_sample(census.files)))
+
+    def inspect(self, paths: Collection[str]) -> dict[str, FileStatus | None]:
+        """Return None for those that are missing."""
+        statuses = self._agent.ask(protocol.InspectPaths(list(paths)), list[FileStatus | None])
+        return dict(zip(paths, statuses, strict=True))
+
+    def examine(self, paths: Collection[str], text: str) -> dict[str, FileTraits]:
+        """Leave out those that cannot be read."""
+        traits = self._agent.ask(protocol.ExamineFiles(list(paths), text), list[FileTraits | None])
+        return {path: one for path, one in zip(paths, traits, strict=True) if one is not None}
+
+    def hash(self, paths: Collection[str]) -> dict[str, str | None]:
+        """Return None for those that cannot be read."""
+        digests = self._agent.ask(protocol.HashFiles(list(paths)), list[str | None])
+        return dict(zip(paths, digests, strict=True))
+
+
+@contextmanager
+def reading_files(
+    services: ComposeServices, name: str, details: ContainerDetails, image: str
+) -> Iterator[FileReader]:
+    """The agent is among the container's processes, so it only lives for one reading."""
+    if details.state.status != "running":
+        raise EngineError(f"{name} is not running")
+    if services.application.model["services"][service_of(name)].get("pid"):
+        raise EngineError(f"{name} shares the processes of another service")
+    arguments = [*CONFINEMENT, "--cap-add=SYS_PTRACE", f"--pid=container:{details.id}"]
+    arguments += ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.census_agent"]
+    with closing(AgentProcess(arguments, agent_labels(services.application))) as agent:
+        yield FileReader(agent, details)
+
+
+def list_storages(
+    services: ComposeServices, details: ContainerDetails, *, without: Collection[str] = ()
+) -> dict[str, Storage]:
+    """Return all that a container can write to, `without` some volumes. Raises EngineError."""
+    in_memory = Storage(Place.TMPFS, f"{details.id} {details.state.started_at}")
+    storages = {LAYER: Storage(Place.LAYER, details.id)}
+    storages |= {point.rstrip("/"): in_memory for point in details.host_config.tmpfs}
+    for mount in details.mounts:
+        point = mount.destination.rstrip("/")
+        if not mount.is_writable or mount.name in without:
+            continue
+        if services.application.is_in_memory(mount):
+            storages[point] = in_memory
+        elif ANONYMOUS_NAME.fullmatch(mount.name):
+            storages[point] = Storage(Place.ANONYMOUS, mount.name)
+        else:
+            storages[point] = Storage(Place.MOUNT, "")
+    return storages
+
+
+def read_sqlite(engine: Engine, details: ContainerDetails, path: str) -> bytearray:
+    """Return a database with its log, or nothing if it is missing. Raises OSError.
+
+    The engine copies the files, so this takes no lock, and changes nothing.
+    """
+    digests = [b""]
+
+    def read() -> bytearray:
+        image = read_image(path, lambda file: read_file(engine, details, file)[1], may_be_torn=True)
+        digests.append(hashlib.sha256(image).digest())
+        if digests[-1] != digests[-2]:
+            raise UnsettledError("it keeps changing")
+        return image
+
+    return Retrying(
+        retry=retry_if_exception_type(UnsettledError),
+        stop=stop_after_delay(SETTLE_S),
+        wait=wait_exponential(multiplier=0.001, max=0.1),
+        reraise=True,
+    )(read)

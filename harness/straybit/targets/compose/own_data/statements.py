@@ -1,0 +1,110 @@
+"""Remember the statements of SQL that could remove rows. This module does no I/O.
+
+It searches the bytes that clients send, so it needs no wire, and no start of a connection.
+A text inside a value can look like a statement. That only matters if such a table has lost rows.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import deque
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from straybit.chaos.history.survey import Dataset
+from straybit.targets.compose.network.traffic import link_ends
+from straybit_faults.traffic import TrafficEvent
+from straybit_faults.wire import Direction
+
+MAX_WIPES = 5_000
+MAX_WORDS = 200_000
+OVERLAP_BYTES = 4_096
+"""A statement may arrive in pieces."""
+
+_CHANGE = re.compile(rb"(?i)(?:DELETE|TRUNCATE|DROP|UPDATE|REPLACE|MERGE|ALTER|RENAME)\b")
+_WORD = re.compile(rb"[\w$\x80-\xff]+")
+_PART = rb"""(?:"[^"\0]+"|`[^`\0]+`|[\w$\x80-\xff]+)"""
+_NAME = rb"%s(?:\.%s)*" % (_PART, _PART)
+_WIPE = re.compile(
+    rb"""(?ix)(?P<verb>DROP\s+(?:TABLE|SCHEMA|DATABASE)|TRUNCATE)\s+
+        (?:IF\s+EXISTS\s+|TABLE\s+)?(?:ONLY\s+)?(?P<names>%s(?:\s*,\s*%s)*)
+    | (?P<deletion>DELETE\s+FROM)\s+(?:ONLY\s+)?(?P<name>%s)\s*(?:[;\0]|\Z)"""
+    % (_NAME, _NAME, _NAME)
+)
+_TLS_RECORD = re.compile(rb"[\x14-\x17]\x03[\x00-\x04]")
+
+
+class SeenWipe(NamedTuple):
+    """A statement that removes all of a table, a schema or a database with this `name`."""
+
+    caller: str
+    at: float
+    verb: str
+    name: str
+
+    def hits(self, dataset: Dataset) -> bool:
+        """Return whether it names a table, or what that is in."""
+        path = [part.lower() for part in dataset.path]
+        is_around = self.verb in ("DROP SCHEMA", "DROP DATABASE")
+        return self.name.lower() in (path[:-1] if is_around else path[-1:])
+
+
+class StatementLog:
+    """The requests to one store. `blind_at` has the last time at which each reason hid some."""
+
+    def __init__(self) -> None:
+        self.wipes: deque[SeenWipe] = deque(maxlen=MAX_WIPES)
+        self.blind_at: dict[str, float] = {}
+        self._words: set[bytes] = set()
+        self._tails: dict[tuple[str, int], bytes] = {}
+
+    def add(self, events: Iterable[TrafficEvent]) -> None:
+        """Take the traffic since the last call."""
+        for event in events:
+            key = event.proxy, event.connection
+            if event.event == "open":
+                self._tails[key] = b""
+            elif event.event == "gone":
+                self._tails.pop(key, None)
+            elif event.event == "data" and event.direction is Direction.UP:
+                self._read(event, self._tails.get(key))
+            elif event.event == "data" and key in self._tails:  # the request has ended
+                self._tails[key] = b""
+
+    def _read(self, event: TrafficEvent, tail: bytes | None) -> None:
+        caller = link_ends(event.proxy)[0]
+        if _TLS_RECORD.match(event.data):
+            self.blind_at[f"it cannot read the requests of {caller}, which use TLS"] = event.t
+            return
+        if tail is None:  # it may execute what it has prepared earlier
+            self.blind_at[f"a connection of {caller} is older than the recording"] = event.t
+        else:
+            self._tails[event.proxy, event.connection] = (tail + event.data)[-OVERLAP_BYTES:]
+        if event.omitted:
+            self.blind_at[f"a request of {caller} was too long to be recorded"] = event.t
+
+        data = (tail or b"") + event.data
+        if _CHANGE.search(data):
+            self._note_words(data)
+            for verb, name in _find_wipes(data, new_from=len(tail or b"")):
+                self.wipes.append(SeenWipe(caller, event.t, verb, name))
+
+    def _note_words(self, data: bytes) -> None:
+        if len(self._words) < MAX_WORDS:
+            self._words.update(_WORD.findall(data.lower()))
+        else:
+            self.blind_at["the application has sent more than straybit can remember"] = math.inf
+
+    def may_change(self, dataset: Dataset) -> bool:
+        """Return whether any request that deletes or updates has named a table."""
+        words = _WORD.findall(dataset.path[-1].encode().lower())
+        return self._words.issuperset(words) or any(one.hits(dataset) for one in self.wipes)
+
+
+def _find_wipes(data: bytes, *, new_from: int) -> Iterator[tuple[str, str]]:
+    for match in _WIPE.finditer(data):
+        verb = b" ".join((match["verb"] or match["deletion"]).upper().split()).decode()
+        for name in re.findall(_NAME, match["names"] or match["name"]):
+            if match.end() > new_from:
+                yield verb, re.findall(_PART, name)[-1].strip(b'"`').decode(errors="replace")

@@ -1,0 +1,149 @@
+"""Watch what the application of a copy asks of a store of SQL."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.own_data import ApplicationActivity, Wipe
+from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.comparison import Reading
+from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.attach.trial_links import ComposeLinks
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.links import owner_of
+from straybit.targets.compose.network.traffic import TEST, link_ends
+from straybit.targets.compose.own_data.statements import SeenWipe, StatementLog
+from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+
+
+def is_store(services: ComposeServices, name: str) -> bool:
+    """Return whether a container has a driver, or runs a store that straybit knows."""
+    return service_of(name) in services.description.driven or bool(services.known_store(name))
+
+
+def find_started(services: ComposeServices, since_unix: float) -> tuple[str, ...]:
+    """Return the services and jobs, apart from stores, that have. Raises EngineError."""
+    application = services.application
+    started = set()
+    for name, summary in application.by_name().items():
+        if is_store(services, name) or summary.state == "created":
+            continue
+        details = application.inspect(summary.id)
+        if details and details.state.started_unix > since_unix:
+            started.add(service_of(name))
+    return tuple(sorted(started))
+
+
+class StoreTraffic:
+    """The requests to one store, for the life of a copy. Methods raise ProxyError."""
+
+    def __init__(self, services: ComposeServices, links: ComposeLinks, store: DrivenStore) -> None:
+        self.services = services
+        self.store = store
+        self.log = StatementLog()
+        self._links = links
+        self._servers = {*store.settings.nodes, *store.settings.proxies}
+        self._next_event = 0
+        self.wipes_of_starts: set[SeenWipe] = set()
+        """Those that a service has sent in a trial in which it had started."""
+
+    def _is_own(self, link: str) -> bool:
+        caller, callee = link_ends(link)
+        return callee in self._servers and caller not in (TEST, *self.store.settings.nodes)
+
+    def record(self) -> None:
+        """Record the links of all services, and those that the finished jobs will have."""
+        services = self.services
+        if not isinstance(proxies := services.proxies, Attachment):
+            return
+        jobs = set(services.copy.with_jobs if services.copy else ()).difference(services.names)
+        proxies.reserve_links(jobs)
+        for link in filter(self._is_own, self._links.server.proxies()):
+            self._links.observe(link)
+
+    def read(self) -> None:
+        """Add the latest requests to the log."""
+        events = self._links.server.traffic(self._next_event).passages
+        if events:
+            if 0 < self._next_event < events[0].seq:
+                self.log.blind_at["the proxies could not record all requests"] = events[0].t
+            self._next_event = events[-1].seq + 1
+        self.log.add(event for event in events if self._is_own(event.proxy))
+
+    def find_other_ways(self, since_unix: float) -> Iterator[str]:
+        """Yield the reasons why a request may not have passed a proxy."""
+        services, own = self.services, self.store.containers
+        if not isinstance(proxies := services.proxies, Attachment):
+            yield "it cannot read the requests on this engine"
+            return
+        volumes = {volume for name in own for volume in services.details[name].volumes}
+        for name in (name for name in services.names if service_of(name) not in self._servers):
+            if owner_of(services.application.model, service_of(name)) in self._servers:
+                yield f"{name} shares the network of the store"
+            if volumes.intersection(services.details[name].volumes):
+                yield f"{name} may use the socket of the store"
+        for sidecar in proxies.sidecars:
+            is_new = sidecar.started_at > since_unix
+            if sidecar.service in self._servers and sidecar.was_late and is_new:
+                yield f"{sidecar.service} took connections before straybit's proxy was back"
+        for link in proxies.direct():
+            if link.callee in self._servers and link.caller != TEST:
+                yield f"a connection of {link.caller} is older than straybit's proxy"
+
+
+class StoreWitness:
+    """See `Witness`. It is made just before a trial. Raises ProxyError and BackendError."""
+
+    def __init__(self, traffic: StoreTraffic) -> None:
+        traffic.record()
+        traffic.read()
+        self._traffic = traffic
+        self._log = traffic.log
+        self._originals: dict[str, Reading] = {}
+        self._began = LIVE.now()
+        self._began_unix = traffic.services.clock.unix_now()
+        self._started: tuple[str, ...] = ()
+        counts = Counter(
+            wipe._replace(at=0) for wipe in set(self._log.wipes) - traffic.wipes_of_starts
+        )
+        self._routine = [wipe for wipe, count in counts.items() if count > 1]
+
+    def look(self) -> ApplicationActivity:
+        """See `Witness`."""
+        self._traffic.read()
+        self._started = find_started(self._traffic.services, self._began_unix)
+        self._traffic.wipes_of_starts.update(filter(self._is_of_start, self._log.wipes))
+        reasons = [reason for reason, at in self._log.blind_at.items() if at >= self._began]
+        reasons += self._traffic.find_other_ways(self._began_unix)
+        return ApplicationActivity(started=self._started, why_unread=next(iter(reasons), ""))
+
+    def _is_of_start(self, wipe: SeenWipe) -> bool:
+        return wipe.at >= self._began and wipe.caller in self._started
+
+    def find_wipe(self, dataset: Dataset) -> Wipe | None:
+        """See `Witness`. The first counts, since a pooler only passes it on."""
+        for wipe in () if self.is_wiped_routinely(dataset) else self._log.wipes:
+            if self._is_of_start(wipe) and wipe.hits(dataset):
+                return Wipe(wipe.caller, f"{wipe.verb} {wipe.name}")
+        return None
+
+    def is_wiped_routinely(self, dataset: Dataset) -> bool:
+        """See `Witness`."""
+        return any(wipe.hits(dataset) for wipe in self._routine)
+
+    def explains(self, dataset: Dataset) -> bool:
+        """See `Witness`."""
+        return self._log.may_change(dataset)
+
+    def read_original(self, dataset: Dataset) -> Reading:
+        """See `Witness`. It asks only once for each trial."""
+        if dataset.name not in self._originals:
+            self._originals[dataset.name] = Reading()
+            with suppress(BackendError):
+                self._originals[dataset.name] = self._traffic.store.read_in_original(dataset)
+        return self._originals[dataset.name]

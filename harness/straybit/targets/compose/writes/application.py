@@ -1,0 +1,239 @@
+"""All that goes through the application of one copy, from one trial to the next."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.checkers.data.catalog import check_data
+from straybit.chaos.checkers.dependents import stores_work_since
+from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
+from straybit.chaos.checkers.stores import nodes_of
+from straybit.chaos.durations import format_duration
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.own_data import Place
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.connections.backlog import Backlog
+from straybit.chaos.workload.connections.store import Store
+from straybit.chaos.workload.once.application import ApplicationSurvey
+from straybit.chaos.workload.values import prefix_of
+from straybit.targets.announce import announce
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.evidence.recent_logs import quote_repeated_error
+from straybit.targets.compose.own_data.census import Census
+from straybit.targets.compose.writes.causes import LostWrites
+from straybit.targets.compose.writes.tracker import IdTracker
+from straybit.targets.compose.writes.way import (
+    FileRole,
+    KeptFile,
+    Way,
+    find_changed,
+    find_kept_files,
+    find_new_folders,
+    without_logs,
+)
+from straybit_faults.client import ProxyError
+from straybit_faults.disk.private.protocol import FileLoss
+
+NO_WRITES = "What your application acknowledges: add `write` and `read` to the description."
+
+
+class ApplicationWrites:
+    """Knows the `Way` of each store that stands for the application."""
+
+    def __init__(self, services: ComposeServices, tracker: IdTracker) -> None:
+        self._services = services
+        self._tracker = tracker
+        self._ways: dict[str, Way] = {}
+        self._listed: set[str] = set()
+        """The stores whose `read` prints all ids."""
+        self._began = 0.0
+        self._sizes: Mapping[KeptFile, int] = {}
+        self.losses: dict[str, Sequence[FileLoss]] = {}
+        """What the power failure of the current trial has taken from each container."""
+
+    # -- without a fault ---------------------------------------------------------------------------
+
+    def learn(self, store: Store) -> None:
+        """Try a store, and see where its ids go. Raises TargetError and BackendError."""
+        tracker = self._tracker
+        survey = ApplicationSurvey(store, LIVE)
+        before = tracker.take_censuses()
+        tracker.record()
+        backlog = survey.conclude(survey.measure_delay())
+        oldest = survey.keys.acknowledged[0]
+        hops, _ = tracker.read_hops()
+
+        files = list(self._find_files(survey, before))
+        by_key = tracker.find_holders(files)
+        finished = survey.keys.acknowledged[:-1]  # a worker may yet acknowledge the last
+        holders = {holder for key in finished for holder in by_key.get(key, ())}
+        used = {holder.store for holder in holders}
+        files = [one for one in files if one.role is not FileRole.SQLITE or one.path in used]
+        files = without_logs(files, has_holders=bool(holders))
+        way = Way(hops=hops.get(oldest, ()), holders=holders, files=files)
+
+        backlog.queue = way.delivery.store if way.delivery else ""
+        backlog.find_held = partial(self._find_held, way)
+        if store.name not in self._ways:
+            announce(_describe(store.name, way, backlog))
+        self._ways[store.name] = way
+        if not store.path.reads_singly:
+            self._listed.add(store.name)
+
+    def _find_files(
+        self, survey: ApplicationSurvey, before: Mapping[str, Census]
+    ) -> Iterator[KeptFile]:
+        """One more write shows which of the changed files are replaced each time."""
+        tracker, keys = self._tracker, survey.keys
+        after = {name: one for name, one in tracker.take_censuses().items() if name in before}
+        for name, census in after.items():
+            yield from find_new_folders(name, before[name], census, len(keys.acknowledged))
+            for path in census.databases:
+                yield KeptFile(name, path, FileRole.SQLITE, census.place_of(path))
+
+        changed = {name: find_changed(before[name], census) for name, census in after.items()}
+        for name, census in after.items():  # the first write may have created it
+            new = census.files.keys() - before[name].files.keys()
+            changed[name] += sorted(new) if len(new) < len(keys.acknowledged) / 2 else ()
+        if any(changed.values()):
+            earlier = tracker.examine(changed, prefix_of(keys.run))
+            survey.measure_delay()
+            later = tracker.examine(changed, prefix_of(keys.run))
+            for name, census in after.items():
+                yield from find_kept_files(name, census, earlier[name], later[name])
+
+    def describe_gaps(self) -> list[str]:
+        """Return a line if a whole application is tested without any write through it."""
+        return [NO_WRITES] if self._services.description.own_data and not self._ways else []
+
+    @property
+    def links(self) -> set[tuple[str, str]]:
+        """Each service with each store that it is known to use for a write or its read."""
+        return {(hop.service, hop.store) for way in self._ways.values() for hop in way.hops}
+
+    def why_unwritten(self, service: str) -> str:
+        """Return a line unless the writes change a file in a volume of a service."""
+        details = self._services.details
+        for file in (one for way in self._ways.values() for one in way.files):
+            mounts = (
+                one for one in details[file.container].mounts if _is_below(file, one.destination)
+            )
+            volumes = {mount.name for mount in mounts if file.place is not Place.TMPFS}
+            if any(
+                volumes & set(details[name].volumes) for name in self._services.replicas_of(service)
+            ):
+                return ""
+        return f"no write through the application changes a file in a volume of {service}"
+
+    # -- in a trial --------------------------------------------------------------------------------
+
+    def begin_trial(self) -> None:
+        """Raises BackendError and ProxyError."""
+        self.losses = {}
+        self._began = LIVE.now()
+        if self._ways:
+            self._tracker.record()
+            self._sizes = self._tracker.measure(self._files)
+
+    @property
+    def _files(self) -> list[KeptFile]:
+        return [file for way in self._ways.values() for file in way.files]
+
+    def matters(self, container: str, path: str) -> bool:
+        """Return whether a file is known to keep writes."""
+        return any(one.container == container and one.covers(path) for one in self._files)
+
+    def _find_held(self, way: Way, keys: Collection[str]) -> dict[str, str]:
+        """An id waits if it is in a place where finished ones do not stay."""
+        held = {}
+        with suppress(BackendError):
+            holders = self._tracker.find_holders(way.files)
+            for key in keys:
+                for holder in sorted(holders.get(key, set()).difference(way.holders))[:1]:
+                    held[key] = f"{holder} still holds them"
+        return held
+
+    # -- after a failure ---------------------------------------------------------------------------
+
+    def explain(self, history: TrialHistory) -> dict[str, list[str]]:
+        """Return the lines that say where each store has lost writes, if that is known."""
+        explanations = {}
+        for log in store_logs(history):
+            ledger = check_ledger(log)
+            if log.layout.name in self._ways and (ledger.lost or ledger.unverified or ledger.late):
+                with suppress(BackendError, ProxyError):  # advice changes no verdict
+                    if lines := list(
+                        self._explain(ledger, history, is_blind=bool(log.layout.why_blind))
+                    ):
+                        explanations[log.layout.name] = lines
+        return explanations
+
+    def _explain(
+        self, ledger: LedgerFindings, history: TrialHistory, *, is_blind: bool
+    ) -> Iterator[str]:
+        where = f" in {ledger.store}" if len(self._ways) > 1 else ""
+        if is_blind:
+            yield "If the fault has ended a session, let `write` and `read` log in each time."
+        elif not (ledger.lost or ledger.unverified):
+            yield (
+                "These writes are not lost. Some queues deliver a job of a dead worker again only "
+                "after a timeout, such as Celery's `visibility_timeout` of an hour. Shorten that."
+            )
+        elif diagnosis := self._collect_evidence(ledger, history).diagnose():
+            yield f"Likely cause{where}: {diagnosis.cause}"
+            yield f"To prevent it: {diagnosis.remedy}"
+
+    def quote_error(self, history: TrialHistory) -> str:
+        """Return a line about an error that the application keeps logging, or an empty string."""
+        if not self._ways or history.reverted is None:
+            return ""
+        with suppress(BackendError):
+            names, fault_at = self._tracker.containers, fault_began_at(history)
+            return quote_repeated_error(
+                self._services, names, fault_at, since=stores_work_since(history)
+            )
+        return ""
+
+    def _collect_evidence(self, ledger: LedgerFindings, history: TrialHistory) -> LostWrites:
+        tracker, way = self._tracker, self._ways[ledger.store]
+        hops, is_complete = tracker.read_hops()
+        sizes = tracker.measure(way.files)
+        harmed = (
+            layout for data in check_data(history) for layout, _ in data.find_risks_by_store()
+        )
+        outages = (period for period in history.periods if period.is_outage)
+        # The way of an older write was not recorded.
+        recent = [write for write in ledger.lost if write.began >= self._began]
+        return LostWrites(
+            keys=[write.key for write in recent or ledger.lost or ledger.unverified],
+            way=way,
+            stopped={service_of(node) for period in outages for node in period.services},
+            hops=hops if is_complete and recent else None,
+            holders=tracker.find_holders(way.files),
+            losses=self.losses,
+            shrunk=[file for file, size in sizes.items() if size < self._sizes.get(file, 0)],
+            has_lost_old=any(write.stage is TrialStage.BASELINE for write in ledger.lost),
+            had_full_disk=any(period.kind == "FullDisk" for period in history.periods),
+            harmed_stores={
+                service_of(name) for one in harmed for name in (one.name, *nodes_of(one))
+            },
+            is_unreadable=not ledger.lost,
+            reads_all=ledger.store in self._listed,
+        )
+
+
+def _is_below(file: KeptFile, point: str) -> bool:
+    return f"{file.path}/".startswith(point.rstrip("/") + "/")
+
+
+def _describe(name: str, way: Way, backlog: Backlog) -> str:
+    sentence = f"A write to {name} goes {way.describe() or 'where straybit cannot see it'}."
+    if not backlog.delay_s:
+        return sentence
+    delay = format_duration(backlog.delay_s)
+    return f"{sentence} It shows after {delay}, and the workers finish {backlog.rate:.2g} a second."

@@ -1,0 +1,173 @@
+"""Say where an application has lost its writes. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from straybit.chaos.history.own_data import Place
+from straybit.chaos.history.records import Diagnosis
+from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way
+from straybit_faults.disk.private.protocol import FileLoss
+
+MAX_NAMED_FILES = 3
+
+_SYNC = "call fsync on the file, and then on its folder, before you answer."
+_REPLACE = "write a new file, call fsync on it, rename it, and call fsync on the folder."
+_ACKNOWLEDGE_LATE = "acknowledge a job only when it is done. In Celery, that is `task_acks_late`."
+_KEEP_JOBS = (
+    "make both the queue and each message durable, and wait until the broker confirms it. "
+    "In AMQP, that is `delivery_mode=2` with publisher confirms; in Redis, `appendfsync always`."
+)
+_FORGIVEN = (
+    "Some file systems forgive that: ext4 with its default options writes such a file early, "
+    "and straybit's disks do not."
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class LostWrites:
+    """The evidence on the `keys` that one pair of commands no longer shows after a trial."""
+
+    keys: Sequence[str]
+    way: Way
+    stopped: Collection[str]
+    """The services that a fault has stopped."""
+    hops: Mapping[str, Sequence[Hop]] | None = None
+    """By key; None unless the whole traffic was recorded."""
+    holders: Mapping[str, Collection[Holder]] = field(default_factory=dict)
+    """Where each key is now."""
+    losses: Mapping[str, Sequence[FileLoss]] = field(default_factory=dict)
+    """What a power failure has taken from each container."""
+    shrunk: Collection[KeptFile] = ()
+    """The files of the way that are shorter than before the trial."""
+    has_lost_old: bool = False
+    had_full_disk: bool = False
+    harmed_stores: Collection[str] = ()
+    """The stores that have lost straybit's own writes, too, and their services."""
+    reads_all: bool = False
+    is_unreadable: bool = False
+    """Whether their reads have only failed. Then nothing but a damaged file explains that."""
+
+    def diagnose(self) -> Diagnosis | None:
+        """Return the first cause that the evidence shows."""
+        causes = [self._unsynced, self._rewritten]
+        if not self.is_unreadable:
+            causes += [self._unread, self._in_queue, self._too_early]
+        return next(filter(None, (cause() for cause in causes)), None)
+
+    @property
+    def _row(self) -> Holder | None:
+        """The usual place that still has most of them."""
+        counts = Counter(one for key in self.keys for one in self.holders.get(key, ()))
+        usual = (one for one, count in counts.most_common() if count > len(self.keys) / 2)
+        return next((one for one in usual if one in self.way.holders), None)
+
+    def _unsynced(self) -> Diagnosis | None:
+        hit = [
+            (kept, loss)
+            for kept in self.way.files
+            for loss in self.losses.get(kept.container, ())
+            if kept.covers(loss.path) and not loss.is_back
+        ]
+        plain = [(kept, loss) for kept, loss in hit if kept.role is not FileRole.SQLITE]
+        if len(plain) < len(hit) and not self._row:
+            kept = next(kept for kept, _ in hit if kept.role is FileRole.SQLITE)
+            return Diagnosis(
+                f"{kept.container} had not synced its last commits to {kept.path}.",
+                "set `PRAGMA synchronous = FULL` on each connection; without a WAL, `EXTRA`.",
+            )
+        if not plain:
+            return None
+        kept, loss = plain[0]
+        fate = "gone" if loss.is_gone else "empty"
+        paths = [one.path for _, one in plain]
+        names = ", ".join(paths[:MAX_NAMED_FILES])
+        if (more := len(paths) - MAX_NAMED_FILES) > 0:
+            names += f", and {more:,} more"
+        if kept.role is FileRole.RENAMED:
+            cause = f"{kept.container} renames a new file to {kept.path} without a sync."
+            return Diagnosis(f"{cause} {_FORGIVEN}", _REPLACE)
+        if kept.role is FileRole.REWRITTEN:
+            return Diagnosis(f"{kept.container} does not sync what it writes to {names}.", _SYNC)
+        start = (
+            f"the row is still in {self._row}, but its file is" if self._row else "their files are"
+        )
+        cause = (
+            f"{start} {fate}, since {kept.container} never synced {'it' if self._row else 'them'}"
+        )
+        return Diagnosis(f"{cause}: {names}.", _SYNC)
+
+    def _rewritten(self) -> Diagnosis | None:
+        for kept in self.way.files if self.had_full_disk and self.has_lost_old else self.shrunk:
+            if kept.role is FileRole.REWRITTEN and kept.place is Place.MOUNT:
+                event = "on the full disk" if self.had_full_disk else "when it was stopped"
+                return Diagnosis(
+                    f"{kept.container} empties {kept.path} before it writes the new content, "
+                    f"and could not finish that {event}.",
+                    _REPLACE,
+                )
+        return None
+
+    def _unread(self) -> Diagnosis | None:
+        if (row := self._row) is None or self.way.files or self.way.delivery:
+            return None
+        remedy = "find out why the application no longer shows them."
+        if self.reads_all:
+            remedy = "if `read` prints only one page of a list, let it ask for one id."
+        return Diagnosis(f"the ids are still in {row}, but `read` does not show them.", remedy)
+
+    def _count(self, hop: Hop) -> int:
+        return sum(hop in (self.hops or {}).get(key, ()) for key in self.keys)
+
+    def _in_queue(self) -> Diagnosis | None:
+        delivery, first = self.way.delivery, self.way.first
+        if delivery is None or first is None or self.hops is None or not self._count(first):
+            return None
+        worker, queue = delivery.service, delivery.store
+        delivered = self._count(delivery)
+        if queue in self.stopped and (delivered < len(self.keys) or worker not in self.stopped):
+            cause = f"the jobs were waiting in {queue} for {worker}, and {queue} did not keep them."
+            return Diagnosis(cause, _KEEP_JOBS)
+        has_lost_results = any(holder.store in self.harmed_stores for holder in self.way.holders)
+        if not delivered or worker not in self.stopped or has_lost_results:
+            return None
+        cause = (
+            f"the jobs left the queue in {queue}, and {worker} was stopped before it finished them."
+        )
+        if queue in self.stopped:
+            return Diagnosis(
+                f"{cause} Either it acknowledges a job before it runs, or {queue} lost them.",
+                f"{_ACKNOWLEDGE_LATE} Also, {_KEEP_JOBS}",
+            )
+        return Diagnosis(f"{cause} So it acknowledges a job before it runs.", _ACKNOWLEDGE_LATE)
+
+    def _too_early(self) -> Diagnosis | None:
+        first = self.way.first
+        if first is None:
+            return self._unwritten()
+        if self.hops is None or self._row or first.store in self.harmed_stores:
+            return None
+        service, store = first.service, first.store
+        remedy = "answer only after the commit has succeeded."
+        if not self._count(first):
+            return Diagnosis(f"{service} had answered, but never sent them to {store}.", remedy)
+        if self.way.delivery:
+            return None
+        cause = f"{service} had sent them to {store}, but answered before they were committed."
+        if store in self.stopped:
+            cause = (
+                f"{service} had sent them to {store}, which has kept straybit's own writes. "
+                f"So {service} answers before its commit, or commits with weaker settings."
+            )
+        return Diagnosis(cause, remedy)
+
+    def _unwritten(self) -> Diagnosis | None:
+        for kept in () if self._row else self.way.files[:1]:
+            if kept.place is not Place.MOUNT:
+                cause = f"{kept.container} keeps them in {kept.path}, which is {kept.place}."
+                return Diagnosis(cause, "mount a named volume there.")
+            cause = f"{kept.container} had answered, but they never reached {kept.path}."
+            return Diagnosis(cause, "answer only after the write or the commit has succeeded.")
+        return None

@@ -1,0 +1,137 @@
+"""Where an application puts an id. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum
+from typing import NamedTuple
+
+from straybit.chaos.history.own_data import Place
+from straybit.chaos.workload.values import count_values
+from straybit.targets.compose.network.traffic import link_ends
+from straybit.targets.compose.own_data.census import Census
+from straybit_faults.disk.census_protocol import FileTraits
+from straybit_faults.traffic import TrafficEvent
+from straybit_faults.wire import Direction
+
+MAX_EXAMINED_FILES = 200
+
+
+class Hop(NamedTuple):
+    """A service has sent an id to a store, or received it from there."""
+
+    service: str
+    store: str
+    is_sent: bool
+
+
+class Holder(NamedTuple):
+    """A `place` in a store that has an id, such as `the table orders`."""
+
+    store: str
+    place: str
+
+    def __str__(self) -> str:
+        return f"{self.place} of {self.store}"
+
+
+class FileRole(Enum):
+    """What a write does at a path, the most telling first."""
+
+    FOLDER = "new files in"
+    SQLITE = "the SQLite file"
+    RENAMED = "a new version of"
+    REWRITTEN = "the file"
+
+
+class KeptFile(NamedTuple):
+    """A file or a folder that each write changes for good."""
+
+    container: str
+    path: str
+    role: FileRole
+    place: Place
+
+    def covers(self, path: str) -> bool:
+        """Return whether a file is a part of it."""
+        if self.role is FileRole.FOLDER:
+            return path.startswith(f"{self.path}/")
+        has_log = self.role is FileRole.SQLITE
+        return path == self.path or (has_log and path == f"{self.path}-wal")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Way:
+    """The `hops` of an id without a fault, and where it stays when all is done."""
+
+    hops: Sequence[Hop] = ()
+    holders: Collection[Holder] = ()
+    files: Sequence[KeptFile] = ()
+
+    @property
+    def first(self) -> Hop | None:
+        """The first request to a store."""
+        return next((hop for hop in self.hops if hop.is_sent), None)
+
+    @property
+    def delivery(self) -> Hop | None:
+        """The hop on which a worker gets it from a queue."""
+        first = self.first
+        received = (hop for hop in self.hops if not hop.is_sent)
+        return next((hop for hop in received if first and hop.service != first.service), None)
+
+    def describe(self) -> str:
+        """Return a phrase, or an empty string if nothing was seen."""
+        files = [one for one in self.files if one.role is not FileRole.SQLITE]
+        places = sorted(map(str, self.holders))[:3]
+        places += [f"{one.role.value} {one.path} of {one.container}" for one in files[:3]]
+        steps = [f"through {hop.store} to {hop.service}" for hop in filter(None, [self.delivery])]
+        if places:
+            steps.append(f"to {', '.join(places)}")
+        return ", and then ".join(steps)
+
+
+def find_hops(events: Iterable[TrafficEvent], stores: Collection[str]) -> dict[str, list[Hop]]:
+    """Return those of each key in their order. `stores` are services."""
+    hops: dict[str, dict[Hop, None]] = defaultdict(dict)
+    for event in events:
+        service, store = link_ends(event.proxy)
+        if store in stores and service not in stores:
+            for key in count_values(event.data.decode("latin-1")):
+                hops[key][Hop(service, store, event.direction is Direction.UP)] = None
+    return {key: list(own) for key, own in hops.items()}
+
+
+def find_changed(before: Census, after: Census) -> list[str]:
+    """Return the plain files that were written, and are no new ones."""
+    files = after.files.items()
+    return [path for path, now in files if before.files.get(path, now) != now][:MAX_EXAMINED_FILES]
+
+
+def find_new_folders(name: str, before: Census, after: Census, writes: int) -> Iterator[KeptFile]:
+    """Yield those that have got a file for most writes. A temporary file is gone by now."""
+    new = after.files.keys() - before.all_files.keys()
+    counts = Counter(after.folder_of(path, lambda _: False) for path in new)
+    for folder, count in counts.most_common():
+        if count >= writes / 2:
+            yield KeptFile(name, folder, FileRole.FOLDER, after.place_of(f"{folder}/"))
+
+
+def find_kept_files(
+    name: str, census: Census, before: Mapping[str, FileTraits], after: Mapping[str, FileTraits]
+) -> Iterator[KeptFile]:
+    """Yield those that one write has replaced, or that have its id."""
+    for path in sorted(before.keys() & after.keys()):
+        if before[path].inode != after[path].inode:
+            yield KeptFile(name, path, FileRole.RENAMED, census.place_of(path))
+        elif after[path].has_text:
+            yield KeptFile(name, path, FileRole.REWRITTEN, census.place_of(path))
+
+
+def without_logs(files: Sequence[KeptFile], *, has_holders: bool) -> list[KeptFile]:
+    """Sort them. A file that only has the id may be a log, unless nothing else keeps it."""
+    others = [one for one in files if one.role is not FileRole.REWRITTEN]
+    chosen = others if others or has_holders else files
+    return sorted(chosen, key=lambda one: list(FileRole).index(one.role))

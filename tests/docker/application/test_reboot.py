@@ -1,0 +1,106 @@
+"""What comes back after a reboot, and why something does not."""
+
+import pytest
+from small_applications import (
+    HELLO,
+    POLICY,
+    READER,
+    REDIS,
+    STORE,
+    WEB,
+    failure_of,
+    gaps_of,
+    passes,
+    python,
+)
+
+from straybit import Reboot
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
+
+DESCRIPTION = {**STORE, "callers": {"web": {**WEB, "requests": {"db": ["read"]}}}}
+HEALTHY_REDIS = {**REDIS, "healthcheck": {"test": "redis-cli ping", "interval": "0.5s"}}
+AFTER_DB = {"depends_on": {"db": {"condition": "service_healthy"}}}
+NEEDS_DB = f"import redis; redis.Redis('db', retry=None).ping()\n{READER}"
+
+
+def test_a_good_application_comes_back(start, project):
+    """It may exit until its store is there. A job stays finished, and a console gets a warning."""
+    services = {
+        "db": HEALTHY_REDIS | POLICY,
+        "web": python(NEEDS_DB, **AFTER_DB, **POLICY),
+        "job": python(
+            "import redis; redis.Redis('db').incr('jobs')", restart="on-failure", **AFTER_DB
+        ),
+        "console": python(HELLO),
+    }
+    callers = {**DESCRIPTION["callers"], "console": {"optional": True}}
+    cluster = start(services, {**DESCRIPTION, "callers": callers}, volumes=["data"], budget_s=20)
+
+    trial = passes(cluster, Reboot(stores_late_s=4))
+
+    assert "web" in {exit.service for exit in trial.history.exits}
+    assert trial.record.longest_outage_s < 4
+    assert cluster.exec("db", "redis-cli get jobs").strip() == "1"
+    assert "console did not come back" in gaps_of(cluster)
+    passes(cluster, Reboot(stores_late_s=0))
+
+
+def test_a_store_loses_what_it_has_not_synced(start):
+    """The cause is that of a power failure."""
+    db = {**REDIS, **POLICY, "command": REDIS["command"].replace("always", "no")}
+    cluster = start({"db": db}, STORE, volumes=["data"], budget_s=3)
+    assert "`appendfsync` is no on db" in failure_of(cluster, Reboot())
+
+
+def test_a_service_without_a_policy_stays_down(start):
+    """Its `depends_on` does not help."""
+    services = {"db": HEALTHY_REDIS, "web": python(READER, **AFTER_DB, **POLICY)}
+    message = failure_of(start(services, DESCRIPTION, volumes=["data"]), Reboot())
+    assert "Likely cause: db has no `restart` policy" in message
+    assert "give db `restart: unless-stopped`" in message
+
+
+def test_without_any_policy_compose_starts_them(start):
+    """The order is then that of `depends_on`."""
+    services = {"db": HEALTHY_REDIS, "web": python(NEEDS_DB, **AFTER_DB)}
+    cluster = start(services, DESCRIPTION, volumes=["data"])
+    assert not passes(cluster, Reboot()).history.exits
+    assert "nothing would come back by itself" in gaps_of(cluster)
+
+
+STAYS_BROKEN = f"""
+import redis
+try:
+    redis.Redis("db", retry=None).ping()
+except redis.RedisError:
+    print("going on without a store")
+    redis.Redis = None
+{READER}"""
+
+
+@pytest.mark.parametrize(
+    ("source", "policy", "how"),
+    [
+        (STAYS_BROKEN, "always", "kept running without ever trying again"),
+        (NEEDS_DB, "on-failure:2", "exited until its `restart` policy had no attempts left"),
+    ],
+    ids=["runs", "exits"],
+)
+def test_a_start_in_the_wrong_order_is_named(start, source, policy, how):
+    """One more start cures it."""
+    services = {"db": HEALTHY_REDIS | POLICY, "web": python(source, restart=policy, **AFTER_DB)}
+    message = failure_of(start(services, DESCRIPTION, volumes=["data"], budget_s=6), Reboot())
+    assert f"web started in the wrong order, before db worked, and {how}" in message
+    assert "leftover" not in message
+
+
+@pytest.mark.parametrize("volumes", [[], ["run:/srv"]], ids=["layer", "volume"])
+def test_a_leftover_file_is_named(start, volumes):
+    """No further start cures it. This application has no store at all."""
+    source = f"open('/srv/server.pid', 'x').write('1')\n{HELLO}"
+    services = {"web": python(source, volumes=volumes, **POLICY)}
+    cluster = start(services, {"callers": {"web": WEB}}, volumes=["run"], budget_s=6)
+    message = failure_of(cluster, Reboot())
+    assert "web does not start with the leftover file /srv/server.pid" in message
+    assert "wrong order" not in message

@@ -1,0 +1,102 @@
+"""The way of an id, the cause of its loss, and the pace of the writes through an application."""
+
+import pytest
+
+from straybit.chaos.errors import TargetError
+from straybit.chaos.history.own_data import Place
+from straybit.chaos.workload.connections.backlog import MAX_BACKLOG_S, Backlog
+from straybit.targets.compose.description.copy_key import may_have_writes
+from straybit.targets.compose.description.description import KEY, Description, description_in
+from straybit.targets.compose.writes.causes import LostWrites
+from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way, without_logs
+from straybit_faults.disk.private.protocol import FileLoss
+
+ENQUEUED, DELIVERED = Hop("web", "queue", True), Hop("worker", "queue", False)
+INSERTED = Hop("web", "db", True)
+ROW = Holder("db", "the table notes")
+UPLOADS = KeptFile("web", "/data/uploads", FileRole.FOLDER, Place.MOUNT)
+LOG = KeptFile("web", "/data/access.log", FileRole.REWRITTEN, Place.MOUNT)
+QUEUED = Way(hops=[ENQUEUED, DELIVERED], holders=[ROW])
+DIRECT = Way(hops=[INSERTED], holders=[ROW])
+
+
+@pytest.mark.parametrize(
+    ("way", "stopped", "hops", "more", "words"),
+    [
+        (QUEUED, ["worker"], [ENQUEUED, DELIVERED], {}, "So it acknowledges a job before it runs"),
+        (QUEUED, ["worker", "queue"], [ENQUEUED], {}, "were waiting in queue for worker"),
+        (QUEUED, ["worker", "queue"], [ENQUEUED, DELIVERED], {}, "Either it acknowledges"),
+        (QUEUED, ["web"], [], {}, "web had answered, but never sent them to queue"),
+        (QUEUED, ["worker", "db"], [ENQUEUED, DELIVERED], {"harmed_stores": ["db"]}, None),
+        (QUEUED, ["db"], [ENQUEUED, DELIVERED], {}, None),
+        (DIRECT, ["web"], [INSERTED], {}, "answered before they were committed"),
+        (DIRECT, ["db"], [INSERTED], {}, "which has kept straybit's own writes"),
+        (DIRECT, ["db"], [INSERTED], {"harmed_stores": ["db"]}, None),
+        (DIRECT, ["web"], None, {}, None),
+        (DIRECT, ["web"], None, {"holders": {"a": [ROW]}, "is_unreadable": True}, None),
+        (DIRECT, ["web"], [INSERTED], {"holders": {"a": [ROW]}}, "still in the table notes of db"),
+    ],
+)
+def test_a_cause_needs_its_evidence(way, stopped, hops, more, words):
+    """Without any, the advice of the store follows, or none."""
+    by_key = None if hops is None else {"a": hops}
+    diagnosis = LostWrites(keys=["a"], way=way, stopped=stopped, hops=by_key, **more).diagnose()
+    assert words in diagnosis.cause if words else diagnosis is None
+
+
+def test_only_the_files_of_a_write_are_named():
+    """A log has the id, too, and a temporary file has lost more."""
+    files = without_logs([LOG, UPLOADS], has_holders=True)
+    paths = ["/data/uploads.tmp", LOG.path, "/data/uploads/a"]
+    lost = LostWrites(
+        keys=["a"],
+        way=Way(holders=[ROW], files=files),
+        stopped=["web"],
+        holders={"a": [ROW]},
+        losses={"web": [FileLoss(path, 10) for path in paths]},
+    )
+    assert lost.diagnose().cause == (
+        "the row is still in the table notes of db, but its file is empty, "
+        "since web never synced it: /data/uploads/a."
+    )
+
+
+def test_a_rush_leaves_the_workers_a_limited_backlog():
+    """They finish one write in a second."""
+    backlog = Backlog(delay_s=1, rate=1)
+    count = 0
+    while not backlog.excess_s(0):
+        backlog.add(0)
+        count += 1
+    assert 1 < count <= MAX_BACKLOG_S
+    assert not backlog.is_done(count)
+    assert backlog.is_done(2 * count)
+
+
+def describe(**keys):
+    return description_in({"services": {"web": {}}, KEY: keys}, Description())
+
+
+def test_a_plain_command_is_the_visitors():
+    """Each of its pairs needs both commands."""
+    assert describe(write="a $$ID", read="b").write == {"visitor": "a $ID"}
+    with pytest.raises(TargetError, match="`write` has visitor/post, so `read` needs that, too"):
+        describe(write={"visitor": "a", "visitor/post": "a"}, read="b")
+
+
+@pytest.mark.parametrize(
+    ("own", "shared", "has_writes"),
+    [
+        ("  copy: true\n  # write: curl", "", False),
+        ("  write: curl", "", True),
+        ("  copy: true", "x-straybit: {write: curl}", True),
+        ("  copy: [", "", True),
+    ],
+)
+def test_the_tests_with_writes_are_only_left_out_if_there_are_none(
+    tmp_path, own, shared, has_writes
+):
+    """A description that cannot be read gets its error from them."""
+    (tmp_path / "compose.yaml").write_text(f"services: {{}}\n{shared}")
+    (tmp_path / "straybit.yaml").write_text(f"x-straybit-for: compose.yaml\nx-straybit:\n{own}")
+    assert may_have_writes(tmp_path / "straybit.yaml") == has_writes
