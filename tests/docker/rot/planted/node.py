@@ -11,6 +11,7 @@ from zlib import crc32
 
 PEER = os.environ["PEER"]
 DATA = Path("/data")
+HAS_MET_DAMAGE = DATA / "damaged"  # in the volume, so that a restore cures the node
 BEHAVIOUR = Path("/tmp/behaviour")
 
 
@@ -41,7 +42,7 @@ def load(name):
     if behaviour() in ("exits", "crashes"):
         os._exit(1)
     if behaviour() == "exits-at-writes":
-        Path("/tmp/damaged").touch()
+        HAS_MET_DAMAGE.touch()
         raise ValueError(name)
     if behaviour() == "only-logs":
         return value
@@ -54,7 +55,7 @@ def load(name):
 
 
 def write(value):
-    if Path("/tmp/damaged").exists():
+    if HAS_MET_DAMAGE.exists():
         os._exit(1)
     ask_peer(f"store {value} {value}")
     with (DATA / "journal").open("a") as journal:  # nothing ever reads it
