@@ -13,6 +13,7 @@ class FolderUsage(msgspec.Struct, frozen=True, kw_only=True):
     new_files: int = 0
     free: int = 0
     """The bytes that are left on its disk."""
+    is_file: bool = False
 
 
 class _Request(msgspec.Struct, frozen=True, tag=True):
@@ -30,9 +31,14 @@ class MeasureFolder(_Request, frozen=True):
 
 
 class EmptyFolder(_Request, frozen=True):
-    """Remove everything below a path in `VOLUMES`."""
+    """Remove everything below a path in `VOLUMES`, apart from the paths that are `kept`.
+
+    The folders in `mounted` are only emptied, since a container cannot start without them.
+    """
 
     path: str
+    kept: tuple[str, ...] = ()
+    mounted: tuple[str, ...] = ()
 
 
 class SearchVolume(_Request, frozen=True):

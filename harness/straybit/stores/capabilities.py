@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from straybit.chaos.workload.connections.connection import Connection
+from straybit.stores.references import LoginSource
 
 
 class Flusher(Connection):
@@ -50,6 +51,14 @@ class BackupStressor(Connection):
     def describe_archive(self) -> str:
         """Return a phrase if the node says that it does not archive its log now, or else ""."""
         return ""
+
+
+class BackupPlanner(Connection):
+    """For `init`, in a store whose usual commands for a backup depend on the server."""
+
+    @abstractmethod
+    def backup_values(self, source: LoginSource) -> Mapping[str, str]:
+        """Return the text for each `<NAME>` in `BackupFacts`. An OSError says why none fits."""
 
 
 class LogDriver(Connection):

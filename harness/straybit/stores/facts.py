@@ -126,19 +126,29 @@ class FullCopyFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class BackupFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """How a store is usually backed up. Each member may be empty.
 
-    `backup`, `restore` and `restore_files` are shell commands for those keys of `backups`, and no
-    templates. They use the folder /backups, and the variables of the store's public image.
+    `backup`, `restore` and `restore_files` are commands for those keys of `backups`.
+    They use the folder /backups, and the login in variables such as STRAYBIT_PASSWORD.
+    `<port>` is the node's port, and a `BackupPlanner` fills in any other `<NAME>`.
+    `needs` is a command that only succeeds if the image has their programs.
 
-    The others are remedies:
+    These are remedies:
     `mixed_moments` is for a backup that is not of one moment.
     `too_old` is for a backup that lacks the newest writes from before it began.
+
+    `not_compared` is what a restore may lack without straybit's notice.
     """
 
     backup: str = ""
     restore: str = ""
     restore_files: str = ""
+    needs: str = ""
+    restores_each_node: bool = False
+    """Whether `restore_files` runs in all nodes, and not only in the leader."""
+    ignores_tls: bool = False
+    """Whether the commands also work in a store with TLS."""
     mixed_moments: str = ""
     too_old: str = ""
+    not_compared: str = "its accounts and settings"
 
 
 class IsolationFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -15,11 +15,13 @@ from straybit.chaos.workload.recorder import describe_error
 from straybit.stores.driver import Driver
 from straybit.stores.node import StoreNode
 from straybit.stores.settings import AUTO, DEFAULT, StoreSettings
-from straybit.stores.surveyor import MAX_DATASETS
+from straybit.stores.surveyor import MAX_DATASETS, MAX_LISTED
 
 Lend = Callable[[str], AbstractContextManager[Driver[Any, Any]]]
 """Lends the driver of a node."""
 
+_LIMITS_OF_LISTS = (MAX_DATASETS + 1, MAX_LISTED)
+"""Where a driver stops. For some, each dataset takes a request."""
 _LEFT_TO_SERVER = (DEFAULT, AUTO, None)
 
 
@@ -41,7 +43,7 @@ def survey_store(
         origins={name: str(one.origin) for name, one in nodes[0].run.copied.items()},
         checks_own_data=settings.check_own_data,
         datasets=tuple(datasets[:MAX_DATASETS]),
-        has_more_datasets=len(listed) > MAX_DATASETS,
+        has_more_datasets=len(datasets) > MAX_DATASETS or len(listed) in _LIMITS_OF_LISTS,
         exempt_count=len(listed) - len(datasets),
         new_dataset=None if listed or error else _ask_for_defaults(lend, present[0]),
         why_no_datasets=error,

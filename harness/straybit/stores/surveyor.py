@@ -9,7 +9,8 @@ from straybit.chaos.history.survey import Dataset
 OWN_PREFIX = "straybit_"
 """That of the data of this run, and of what earlier runs have left."""
 MAX_DATASETS = 200
-"""A survey keeps this many of the user's datasets. One more shows that there are others."""
+"""A survey keeps this many of the user's datasets, apart from those that are `exempt`."""
+MAX_LISTED = 20_000
 MAX_DATABASES = 20
 
 Setting = tuple[str, object]

@@ -1,9 +1,14 @@
 """Run several scripts for backups against one cluster, each in a test of its own."""
 
+import re
+import subprocess
 import textwrap
 from dataclasses import dataclass
+from functools import partial
 
-from drafting import assert_verdicts, run_suite
+from drafting import PASSWORD, assert_verdicts, run_suite
+
+from straybit.backends.clock import LIVE
 
 PASSES = "passed MASKED"
 SCRIPTS = "scripts:/scripts"
@@ -63,3 +68,40 @@ def expect_cases(project, node, cases):
     for case in cases.values():
         assert case.says in " ".join(output.split()), case.says
     return output
+
+
+def uncomment(path, start, end):
+    """Remove the `#` from the lines after `start`, as a user would."""
+    head, _, rest = path.read_text().partition(start)
+    block = re.match(end, rest, re.DOTALL)[0]
+    path.write_text(head + re.sub("(?m)^( *)# ?", r"\1", start + block) + rest[len(block) :])
+
+
+def expect_suggestion_to_work(project, nodes, *, fill, **more):
+    """Run `init` beside these nodes, and then its suggested backup. The commands `fill` add data."""
+    volumes = {"backups": {}}
+    for node in nodes.values():
+        volumes |= {mount.partition(":")[0]: {} for mount in node["volumes"]}
+        node["volumes"] = [*node["volumes"], "backups:/backups"]
+    project.write(nodes, volumes=volumes, **more)
+    project.run("docker compose up --detach")
+
+    def succeeds(words):
+        command = ["docker", "compose", "exec", "-T", min(nodes), *words]
+        return subprocess.run(command, cwd=project.folder, check=False).returncode == 0
+
+    for words in fill:
+        assert LIVE.wait_until(partial(succeeds, words), 120, every_s=1)
+    project.init()
+    assert PASSWORD not in project.description.read_text()
+    uncomment(project.description, "  # backups:\n", r"(  #  [^\n]*\n)+")
+    (tests,) = project.description.parent.glob("test_*.py")
+    uncomment(tests, "# from straybit import Disaster\n", r"(#[^\n]*\n)+")
+
+    output, verdicts = run_suite(project, project.folder / "report", "-k", "backup", "-n", "0")
+    print(project.description.read_text(), output)
+    assert len(verdicts) == 3
+    assert_verdicts(verdicts, dict.fromkeys(verdicts, PASSES), output)
+    assert "acknowledged writes" in output
+    assert re.search(r"compared \d+ (row|document|key)", output)
+    return " ".join(output.split())

@@ -1,7 +1,9 @@
 """A snapshot of etcd restores a whole cluster, in an image without a shell."""
 
 import pytest
-from drafting import prepare, run_suite
+from drafting import PASSWORD, prepare, run_suite
+
+from .._live.backups import expect_suggestion_to_work
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -48,3 +50,21 @@ def test_a_snapshot_passes(project):
     assert verdicts["test_snapshot"].startswith("passed MASKED"), output
     assert "read through 3 nodes" in output
     assert not list((project.folder / "backups").iterdir())
+
+
+def test_the_suggested_commands_work(project):
+    """Each member gets its own restore, and etcdctl finds the login in its variable."""
+    peers = ",".join(f"{name}=http://{name}:2380" for name in "abc")
+    nodes = {
+        name: {
+            "image": "straybit-store:etcd",
+            "command": f"etcd --name {name} --data-dir /etcd-data --initial-cluster {peers} "
+            f"--initial-advertise-peer-urls http://{name}:2380 --listen-peer-urls http://0.0.0.0:2380 "
+            f"--advertise-client-urls http://{name}:2379 --listen-client-urls http://0.0.0.0:2379",
+            "environment": {"ETCDCTL_USER": f"root:{PASSWORD}"},
+            "volumes": [f"{name}:/etcd-data"],
+        }
+        for name in "abc"
+    }
+    logins = [["user", "add", f"root:{PASSWORD}"], ["auth", "enable"], ["put", "greeting", "hello"]]
+    expect_suggestion_to_work(project, nodes, fill=[["etcdctl", *words] for words in logins])

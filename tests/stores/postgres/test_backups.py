@@ -5,7 +5,16 @@ import shutil
 import pytest
 from drafting import PASSWORD, ROOT, assert_verdicts, run_suite, with_images
 
-from .._live.backups import BACKUP, PASSES, RESTORE, SCRIPTS, Case, expect_cases, run_cases
+from .._live.backups import (
+    BACKUP,
+    PASSES,
+    RESTORE,
+    SCRIPTS,
+    Case,
+    expect_cases,
+    expect_suggestion_to_work,
+    run_cases,
+)
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
 
@@ -15,6 +24,16 @@ SERVER = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": PASSWORD}
 ADD_ORDERS = """cluster.exec("primary", [
     "psql", "-U", "shop", "-c", "CREATE TABLE IF NOT EXISTS orders AS SELECT generate_series(1, 500)"
 ])"""
+OBJECTS = """
+CREATE ROLE reader;
+CREATE TABLE orders (id serial PRIMARY KEY, mail text, invoice oid);
+INSERT INTO orders (mail, invoice) VALUES ('a', lo_from_bytea(0, 'a PDF')), ('b', NULL);
+CREATE INDEX by_mail ON orders (lower(mail));
+CREATE TRIGGER stamp BEFORE UPDATE ON orders
+    FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+CREATE VIEW mails AS SELECT mail FROM orders;
+GRANT SELECT ON mails TO reader;
+"""
 OLD_DUMP = 'cluster.exec("primary", "pg_dump -U shop -t orders -f /backups/all.sql")'
 
 DUMP = "pg_dump -f /backups/all.sql"
@@ -235,3 +254,49 @@ def test_pgbackrest_is_held_to_its_archive(project):
         ),
     }
     assert "expected at most 8 s" in expect_cases(project, "primary", cases)
+
+
+def test_the_suggested_commands_work(project):
+    """The password is in a file."""
+    settings = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD_FILE": "/run/secrets/password"}
+    start = "POSTGRES_PASSWORD=$$(cat /run/secrets/password) exec docker-entrypoint.sh postgres"
+    node = {
+        "image": IMAGE,
+        "command": ["sh", "-c", start],
+        "environment": settings,
+        "configs": [{"source": "password", "target": "/run/secrets/password"}],
+        "volumes": ["data:/var/lib/postgresql"],
+    }
+    fill = ["psql", "-h", "127.0.0.1", "-U", "shop", "-c", OBJECTS]
+    configs = {"password": {"content": PASSWORD}}
+    expect_suggestion_to_work(project, {"db": node}, fill=[fill], configs=configs)
+
+
+def test_more_than_rows_must_be_back(project):
+    """Each dump has all rows of the user's own tables."""
+    describe(project, IN_THE_JOB)
+    before = f'cluster.exec("primary", ["psql", "-U", "shop", "-c", {OBJECTS!r}])'
+    extension = 'cluster.exec("primary", ["psql", "-U", "shop", "-c", {!r}])'.format(
+        "CREATE TABLE queue (); ALTER EXTENSION plpgsql ADD TABLE queue"
+    )
+    cases = {
+        "whole": Case(DUMP, LOAD, PASSES, says="lacks your role reader, which no", before=before),
+        "sequence": Case(
+            f"{DUMP} --exclude-table-data '*_seq'",
+            LOAD,
+            "failed .*orders_id_seq is behind",
+            before=before,
+        ),
+        "large_object": Case(f"{DUMP} -n public", LOAD, "failed .* large object", before=before),
+        "post_data": Case(
+            f"{DUMP} --section pre-data --section data",
+            LOAD,
+            "failed .* your constraint shop.public.orders.orders_pkey is gone",
+            says="your trigger shop.public.orders.stamp is gone",
+            before=before,
+        ),
+        "extension": Case(
+            DUMP, LOAD, "failed .* extension's table shop.public.queue", before=extension
+        ),
+    }
+    expect_cases(project, "primary", cases)

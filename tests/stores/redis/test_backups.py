@@ -1,8 +1,17 @@
 """A copy of Redis's file is only as new as its last save."""
 
 import pytest
+from drafting import PASSWORD
 
-from .._live.backups import BACKUP, PASSES, RESTORE, SCRIPTS, Case, expect_cases
+from .._live.backups import (
+    BACKUP,
+    PASSES,
+    RESTORE,
+    SCRIPTS,
+    Case,
+    expect_cases,
+    expect_suggestion_to_work,
+)
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -56,3 +65,19 @@ def test_data_that_survives_gives_no_verdict(project):
         before='cluster.exec("db", "echo x >/data/other")',
     )
     expect_cases(project, "db", {"idle": idle})
+
+
+@pytest.mark.parametrize(
+    ("server", "options"), [("redis", "--appendonly yes"), ("valkey", "--dir /data/db --port 7000")]
+)
+def test_the_suggested_commands_work(project, server, options):
+    """The password is only in the server's command."""
+    start = f"exec docker-entrypoint.sh {server}-server --requirepass {PASSWORD} {options}"
+    node = {
+        "image": f"straybit-store:{server}",
+        "command": ["sh", "-c", f"mkdir -p /data/db; {start}"],
+        "volumes": ["data:/data"],
+    }
+    client = f"{server}-cli -e -a {PASSWORD} -p {7000 if '7000' in options else 6379}"
+    fill = ["sh", "-c", f"{client} set greeting hello && {client} save"]
+    expect_suggestion_to_work(project, {"db": node}, fill=[fill])

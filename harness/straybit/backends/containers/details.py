@@ -59,6 +59,7 @@ class RequestedMount(_Record, frozen=True):
     """A mount as the container's creator asked for it."""
 
     source: str = ""
+    target: str = ""
     read_only: bool = False
     volume_options: VolumeOptions = VolumeOptions()
 

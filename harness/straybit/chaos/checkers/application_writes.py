@@ -10,8 +10,6 @@ from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.workload.values import value_of
 
-AROUND_BACKUP = "the restore may rightly lack them"
-
 
 def is_old(write: Operation, log: StoreLog) -> bool:
     """Return whether it was stored before the trial began."""

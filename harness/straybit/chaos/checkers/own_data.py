@@ -20,6 +20,7 @@ from straybit.chaos.history.own_data import (
     DatasetChange,
     FileFate,
     FolderChange,
+    LostObjects,
     OwnDataCheck,
     Place,
     Wipe,
@@ -30,7 +31,7 @@ from straybit.chaos.history.survey import Dataset
 MIN_DIVERGENCE_S = 2.0
 """Copies that differ for a shorter time may only lag."""
 MIN_RESTING_ITEMS = 20
-"""An application that was changing a dataset may replace fewer than these just after a restore."""
+"""Fewer than these may differ after a good restore, if somebody else keeps changing a dataset."""
 
 
 @dataclass(frozen=True)
@@ -61,6 +62,25 @@ def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[Datas
     for folder in check.files.folders if check.files else ():
         if folder.evidence:
             yield _harm_to_files(folder, check, history)
+    for objects in check.objects.lost if check.objects else ():
+        if not objects.is_unused:
+            yield _harm_to_objects(objects, check)
+
+
+def was_restored(check: OwnDataCheck, history: TrialHistory) -> bool:
+    """Return whether its data was lost in a disaster. In 0.9, only the layouts said so."""
+    stores = history.workloads
+    return check.is_restored or any(one.backup and one.name == check.store for one in stores)
+
+
+def _harm_to_objects(lost: LostObjects, check: OwnDataCheck) -> DatasetHarm:
+    predicate = "is gone after the restore"
+    if lost.is_behind:
+        predicate = "is behind after the restore, and will give out old numbers again"
+    if lost.count > 1:
+        predicate += f", like {lost.count - 1:,} more"
+    dataset = Dataset(lost.kind, lost.names[0])
+    return DatasetHarm(check.store, dataset, Risk.LOST_OLD_DATA, predicate, may_pass=False)
 
 
 def _harm_to_files(change: FolderChange, check: OwnDataCheck, history: TrialHistory) -> DatasetHarm:
@@ -70,6 +90,8 @@ def _harm_to_files(change: FolderChange, check: OwnDataCheck, history: TrialHist
         FileFate.EMPTIED: (Risk.LOST_OLD_DATA, f"has lost the content of {files}"),
         FileFate.CORRUPT: (Risk.WRONG_DATA, f"has other bytes in {files}"),
     }[change.fate]
+    if check.is_restored:
+        event += " after the restore"
     predicate = f"in {check.store} {event}, such as {change.example}, {change.evidence}"
     place = None if change.place is Place.MOUNT or risk is Risk.WRONG_DATA else change.place
     return DatasetHarm(
@@ -90,8 +112,15 @@ class _Rules:
     history: TrialHistory
 
     def in_order(self) -> list[Callable[[], DatasetHarm | None]]:
+        if was_restored(self.check, self.history):
+            return [
+                self._damaged,
+                self._discarded,
+                self._unrestored,
+                self._unserved,
+                self._diverged,
+            ]
         return [
-            self._unrestored,
             self._damaged,
             self._discarded,
             self._emptied,
@@ -130,20 +159,33 @@ class _Rules:
         return "" if self.check.has_restarted else "a client may have done that"
 
     def _unrestored(self) -> DatasetHarm | None:
-        """After a restore, only the items count that nobody had changed until the disaster."""
+        """Only the items count that were the same before the backup, and before the disaster."""
         change = self.change
-        stores = self.history.workloads
-        if not any(one.backup and one.name == self.check.store for one in stores):
-            return None
-        is_emptied = change.sampled >= MIN_RESTING_ITEMS and not change.kept
-        if not (change.is_gone or is_emptied or (change.was_at_rest and change.has_loss)):
+        if not change.has_loss:
             return None
         if change.is_gone or change.missing or change.shrunk_by:
             risk, predicate = Risk.LOST_OLD_DATA, self._describe_loss()
         else:
             risk, predicate = Risk.WRONG_DATA, f"has other values in {self._items(change.changed)}"
-        may_pass = bool(change.why_unread)  # a node that works has loaded all that it ever will
-        return self._harm(risk, f"{predicate} after the restore", may_pass=may_pass)
+        return self._harm(
+            risk,
+            f"{predicate} after the restore",
+            excuse=self._why_backup_may_be_right(),
+            may_pass=bool(change.why_unread),  # a node that works has loaded all that it ever will
+        )
+
+    def _why_backup_may_be_right(self) -> str:
+        change = self.change
+        if change.is_gone:
+            return ""
+        if change.expires:
+            return "it may have expired"
+        count = max(change.missing + change.changed, change.shrunk_by)
+        if count >= MIN_RESTING_ITEMS or change.missing == change.sampled > 1:
+            return ""
+        if change.other_writer:
+            return f"{change.other_writer} may have done that"
+        return "" if change.was_at_rest else "it may have been like that during the backup"
 
     def _damaged(self) -> DatasetHarm | None:
         if not self.change.damage:

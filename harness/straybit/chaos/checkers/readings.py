@@ -84,11 +84,8 @@ class StoreLog:
         excused = {*self.layout.deleted, *self.after_backup}
         if (backup := self.layout.backup) is not None:
             excused.update(backup.forgiven)
-        if until := self.layout.excused_until:
-            steady = (put for put in self.writes if put.stage is not TrialStage.BASELINE)
-            excused.update(put.key for put in steady if put.invoked < until)
-        if self.restored == set():  # the backup may rightly have only the user's own data
-            excused.update(self.before_restore)
+        if self.restored == set() and not self.layout.is_application:
+            excused.update(self.before_restore)  # the backup may have only the user's own data
         return {key: put for key, put in self.due.items() if put.is_ok and key not in excused}
 
     @cached_property

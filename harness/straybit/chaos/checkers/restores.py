@@ -81,6 +81,8 @@ class Restore:
     def shards(self) -> Sequence[Sequence[Operation]]:
         """The writes of each shard; none if it is not known which shard has which."""
         layout = self.log.layout
+        if layout.is_application:  # its workers may finish them in any order
+            return []
         if layout.replicas:
             return [self.writes]
         if not all(write.node in layout.holders for write in self.writes):

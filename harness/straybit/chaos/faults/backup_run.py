@@ -8,16 +8,19 @@ A small backup takes a fraction of a second, so a first one is timed, and the ki
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent import futures
 from concurrent.futures import Future
 from enum import StrEnum
+
+from msgspec.structs import replace
 
 from straybit.chaos.backups import Drill
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import CommandError
 from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.workload.once.backups import BackupFollower
+from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.waiting import waiting_for
@@ -33,7 +36,10 @@ KILL_SHARES = (0.0, 0.3, 0.6)
 DOWN_S = 5.0
 """How long the nodes stay down for a command that keeps trying."""
 POLL_S = 0.01
-_BLOCKED = "In this test, no service can reach a host outside the compose file."
+_HINTS = (
+    "If it uploads: this test reaches no host outside the compose file. "
+    "If it lacks a permission: a new volume belongs to root."
+)
 
 
 class Interruption(StrEnum):
@@ -49,16 +55,18 @@ class BackupRun:
     def __init__(
         self,
         drill: Drill,
-        workload: BackupFollower,
+        followers: Sequence[BackupFollower],
         workloads: WorkloadSet,
+        clock: WorkloadClock,
         find_leader: Callable[[], str],
     ) -> None:
+        self.followers = followers
         self._drill = drill
         self._workloads = workloads
-        self._clock = workload.clock
-        self._witness = workload.follow_backup()
+        self._clock = clock
         self._find_leader = find_leader
-        self._forgiven: set[str] = set()
+        self._lags_s: dict[BackupFollower, dict[str, float]] = {}
+        self._forgiven: dict[BackupFollower, set[str]] = {one: set() for one in followers}
         self.failures: list[str] = []
         """The interruptions after which the command has failed, as it should."""
         self.doubt = ""
@@ -73,10 +81,15 @@ class BackupRun:
             claimed = self._take_on_full_disk()
         return claimed or self._take_in_peace()
 
+    def complete(self, record: BackupRecord, follower: BackupFollower) -> BackupRecord:
+        """Return the last backup with what only concerns one workload."""
+        forgiven = tuple(sorted(self._forgiven[follower]))
+        return replace(record, lags_s=self._lags_s.get(follower, {}), forgiven=forgiven)
+
     def _take_in_peace(self) -> BackupRecord:
         record = self._prepare()
         if failure := self._run(record, self._churn):
-            raise CommandError(f"{failure}\n{_BLOCKED}")
+            raise CommandError(f"{failure}\n{_HINTS}")
         return record
 
     def _take_on_full_disk(self) -> BackupRecord | None:
@@ -105,38 +118,43 @@ class BackupRun:
             futures.wait([command], after_s)
             if command.done():
                 return
-            self._drill.halt()
+            self._drill.interrupt()
             moment = format_duration(self._clock.now() - record.began)
             record.interruption = f"the store was killed after {moment}"
             futures.wait([command], DOWN_S)
-            self._drill.restart()
+            self._drill.end_interruption()
 
         record = self._prepare()
         failure = self._run(record, kill)
         if not record.interruption:
             if failure:
-                raise CommandError(f"{failure}\n{_BLOCKED}")
+                raise CommandError(f"{failure}\n{_HINTS}")
             if not self.failures:
                 self.doubt = "the backup ended before the store could be killed"
             return record
         if not failure:
             return record
         self.failures.append(record.interruption)
-        self._forgiven |= self._witness.find_missing()  # that is for the test of a kill to judge
+        for follower in self.followers:  # that is for the test of a kill to judge
+            self._forgiven[follower] |= follower.follow_backup().find_missing()
         return None
 
     def _prepare(self) -> BackupRecord:
         why_calm = self._drill.prepare_store()
         self._clock.pause(LEAD_IN_S)
         self._workloads.write_now()
-        return BackupRecord(
-            began=0.0,
-            ended=0.0,
-            first_event=0,
-            lags_s=self._witness.measure_lags(),
-            forgiven=tuple(sorted(self._forgiven)),
-            why_calm=why_calm,
-        )
+        for follower in self.followers:
+            if not follower.layout.is_application:
+                self._lags_s[follower] = follower.follow_backup().measure_lags()
+        return BackupRecord(began=0.0, ended=0.0, first_event=0, why_calm=why_calm)
+
+    def _note_beginning(self, record: BackupRecord) -> None:
+        """A job that waits for a worker is in no table yet, and a queue needs no backup."""
+        record.first_event = next_event()
+        for follower in self.followers:
+            if (backlog := follower.store.backlog) and backlog.has_workers:
+                self._forgiven[follower] |= follower.follow_backup().find_missing()
+        record.began = self._clock.now()
 
     def _run(
         self, record: BackupRecord, meanwhile: Callable[[BackupRecord, Future[str]], None]
@@ -148,7 +166,7 @@ class BackupRun:
 
         leader = self._find_leader()
         with waiting_for("the backup"), self._workloads.rushing():
-            record.began, record.first_event = self._clock.now(), next_event()
+            self._note_beginning(record)
             command = self._drill.begin_backup(leader)
             command.add_done_callback(note_end)
             meanwhile(record, command)

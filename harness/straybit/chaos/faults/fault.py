@@ -9,8 +9,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 
 from straybit.chaos.disks import FileDamage
-from straybit.chaos.history.records import Diagnosis, FaultPeriod, ProbeResult
+from straybit.chaos.history.records import Diagnosis, FaultPeriod, ProbeResult, TrialHistory
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
+from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.target import Time
 from straybit_faults.flip import Flip
@@ -72,6 +73,8 @@ class Fault(ABC):
     """The file that it damages. A trial leads the node to that damage."""
     own_probe: HealthProbe | None = None
     """Comes first in each round of the recovery, for what only this fault can know or do."""
+    uncounted_s: float = 0.0
+    """How much of its `revert` was a test of its own, and no part of the recovery."""
     first_symptom: ProbeResult | None = None
     """How the health probe of its service failed when it began."""
 
@@ -83,6 +86,9 @@ class Fault(ABC):
 
     def choose_victim(self) -> None:  # noqa: B027 - optional
         """Set `services` just before `apply`, if they depend on who leads by then."""
+
+    def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:  # noqa: B027
+        """Get the trial's history, and its watches outside the stores, just before `aim`."""
 
     def aim(self, workloads: WorkloadSet) -> None:  # noqa: B027 - optional
         """Look at what the workload has stored, just before `apply`."""

@@ -1,4 +1,4 @@
-"""One backup of a store, the loss of all its data, and the restore."""
+"""One backup, the loss of all data of a store or of the whole application, and the restore."""
 
 from __future__ import annotations
 
@@ -22,12 +22,14 @@ class BackupRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     lags_s: dict[str, float] = {}
     """For each node that lacked a write just before the backup, the age of the oldest one."""
     forgiven: tuple[str, ...] = ()
-    """The keys that were lost earlier, when straybit killed the nodes during another backup."""
+    """The keys that were missing before it: lost in a kill, or not yet finished by a worker."""
     interruption: str = ""
     """What straybit did during the backup, as in `the disk of /backups was full`."""
     why_calm: str = ""
     """Why the store was not made to checkpoint or compact during the backup."""
 
+    is_whole: bool = False
+    """Whether all services have lost their data, and not only one store."""
     folder: FolderChange | None = None
     archive: str = ""
     """What a node said is wrong with the archive of its log."""
@@ -36,5 +38,9 @@ class BackupRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     own_losses: int | None = None
     """How many of the user's datasets the new, empty server lacked. None if none was started."""
 
+    restored_files: int = 0
+    """How many files the restore has put into the volumes of the services that are no stores."""
+    lacks_restart: bool = False
+    """Whether the application took too long to work, so that it was not restarted once more."""
     restored_event: int = 0
     """It is 0 until the commands of the restore have ended."""

@@ -304,8 +304,6 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     """The keys that its workers have yet to finish, each with a clause on where it waits."""
     why_blind: str = ""
     """Why the reads of the audit say nothing about the writes that they did not show."""
-    excused_until: int = 0
-    """The event with which the restore of one of those stores ended."""
 
 
 class TransactionLayout(StoreLayout, kw_only=True, tag="transactions"):

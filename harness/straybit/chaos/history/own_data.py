@@ -64,7 +64,9 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     was_written: bool = False
     """Whether it has new items or new versions, which only a client can cause."""
     was_at_rest: bool = False
-    """Whether it was the same before a backup, and just before the disaster."""
+    """Whether nobody can have changed the compared items during a backup, and changed them back."""
+    expires: bool = False
+    """Whether the server itself may remove any of its items at any time."""
     was_seeded: bool = False
     """Whether the new server had all of it before the restore, as from its first start."""
     was_restored: bool | None = None
@@ -125,6 +127,8 @@ class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     example: str
     evidence: str = ""
     """Why the example is known to be data, as in `which a row names`."""
+    is_recent: bool = False
+    """Whether the example was made during the trial, around a backup."""
 
 
 class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -137,6 +141,27 @@ class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     unused_points: tuple[str, ...] = ()
     """Its volumes without any file. One of them may be meant for what was lost."""
     why_unread: str = ""
+
+
+class LostObjects(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The objects of one `kind`, such as `index`, that a restore lacks. `names` are the first."""
+
+    kind: str
+    names: tuple[str, ...]
+    count: int
+    is_behind: bool = False
+    """Whether they are sequences that would give out old numbers again."""
+    is_unused: bool = False
+    """Whether they are for roles that no service is known to use."""
+
+
+class ObjectCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """What a store has beside its items, after a restore."""
+
+    compared: int = 0
+    lost: tuple[LostObjects, ...] = ()
+    unread: dict[str, str] = {}
+    """What could not be listed, with the reason."""
 
 
 class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -169,6 +194,11 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     files: FileCheck | None = None
     application: ApplicationActivity | None = None
     """Only if the description has `own_data`, and the datasets are tables."""
+    is_restored: bool = False
+    """Whether the data was lost in a disaster, and this is about its restore."""
+    objects: ObjectCheck | None = None
+    not_compared: str = ""
+    """What else the restore of such a store may lack."""
 
     @property
     def owner(self) -> str:

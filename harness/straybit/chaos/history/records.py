@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import msgspec
 
+from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.history.full_copy import FullCopy
 from straybit.chaos.history.operations import (
     DataModel,
@@ -382,6 +383,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """Why there was no workload, although the system has a store."""
     own_data: tuple[OwnDataCheck, ...] = ()
     """One for each store with `check_own_data`, and those of the services in `own_data`."""
+    backup: BackupRecord | None = None
+    """That of a `Disaster`. The layout of each workload has one with its own lags and keys."""
     rot: list[RotHistory] = []
     full_copies: list[FullCopy] = []
     """The nodes that `outrun_log` has left behind."""
@@ -432,8 +435,9 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def has_restore(self) -> bool:
-        """Whether a store was restored from a backup."""
-        return any(layout.backup and layout.backup.restored_event for layout in self.workloads)
+        """Whether any data was restored from a backup."""
+        backups = [self.backup, *(layout.backup for layout in self.workloads)]
+        return any(backup and backup.restored_event for backup in backups)
 
     @property
     def links(self) -> list[str]:

@@ -148,6 +148,7 @@ class Observer:
         """Begin one of the trial's own faults, or one group of `group_by_instant`."""
         for fault in faults:
             fault.choose_victim()
+            fault.enter(self.history, self.data_watches)
         if self.workloads is not None and faults[0].is_outage and not self.cut_off():
             self.workloads.write_unless_waiting()  # the latest writes are the easiest to lose
         if self.workloads is not None:

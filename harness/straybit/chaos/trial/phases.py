@@ -378,7 +378,8 @@ class Phases:
             self.history.reverted = self._clock.now()
             with waiting_for("the fault to be removed"):
                 self._log.revert_each(self._steps.faults)
-            self._removal = RecoveryStart(began=self.history.reverted, ended=self._clock.now())
+            began = self.history.reverted + sum(fault.uncounted_s for fault in self._steps.faults)
+            self._removal = RecoveryStart(began=began, ended=self._clock.now())
 
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
         """Wait until the system is steady and undamaged, then read back what was written.

@@ -12,11 +12,12 @@ from straybit.chaos.trial.failures import fail, void
 
 def check_lost_time(history: TrialHistory, limit_s: float) -> None:
     """Raise TrialFailed if a restore lost more, and InvalidTrial if that could not have shown."""
-    for restore in find_restores(history):
-        if restore.lost_s is None:
-            void(history, "the backup has none of straybit's writes, so the lost time is not known")
-        if restore.lost_s > limit_s:
-            fail(history, "\n".join(_describe_excess(restore, restore.lost_s, limit_s)))
+    losses_s = {one: one.lost_s for one in find_restores(history) if one.lost_s is not None}
+    if not losses_s:
+        void(history, "the backup has none of straybit's writes, so the lost time is not known")
+    for restore, lost_s in losses_s.items():
+        if lost_s > limit_s:
+            fail(history, "\n".join(_describe_excess(restore, lost_s, limit_s)))
         if restore.exposed_s <= limit_s:
             void(
                 history,

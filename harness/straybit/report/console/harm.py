@@ -52,7 +52,10 @@ def _to_data(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
     if Risk.LOST_WRITES in risks:
         old = " (old ones too)" if Risk.LOST_OLD_DATA in risks and not own else ""
         yield _describe_loss(findings) + old
-    if own:
+    if own and findings.history.has_restore:
+        more = f", and {len(own) - 1} more" if own[1:] else ""
+        yield f"the restore lacked all or part of {name_datasets([own[0].dataset])}{more}"
+    elif own:
         yield f"{name_datasets([harm.dataset for harm in own])} had lost data"
     elif Risk.LOST_OLD_DATA in risks and Risk.LOST_WRITES not in risks:
         yield f"data that had been stored earlier was missing{_where(findings, Risk.LOST_OLD_DATA)}"

@@ -13,8 +13,9 @@ from typing import Any, ClassVar, Literal
 from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.chaos.workload.connections.limits import Limit
-from straybit.stores.capabilities import BackupStressor, LogDriver
+from straybit.stores.capabilities import BackupPlanner, BackupStressor, LogDriver
 from straybit.stores.driver import FollowerError, LoginError
+from straybit.stores.etcd.backup import backup_values
 from straybit.stores.etcd.contents import read_keys
 from straybit.stores.etcd.survey import EtcdSurveyor
 from straybit.stores.http import HttpDriver, HttpReply, StatusError, exchange
@@ -24,6 +25,7 @@ from straybit.stores.own_data.contents import (
     Parts,
     Sample,
 )
+from straybit.stores.references import LoginSource
 from straybit.stores.settings import StoreSettings
 
 TOKEN_LIFETIME_S = 60.0
@@ -48,7 +50,7 @@ class EtcdSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class EtcdDriver(HttpDriver[EtcdSettings], LogDriver, BackupStressor, DatasetReader):
+class EtcdDriver(HttpDriver[EtcdSettings], LogDriver, BackupPlanner, BackupStressor, DatasetReader):
     """Each member takes writes, and passes them on to the leader."""
 
     settings_type = EtcdSettings
@@ -86,6 +88,13 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver, BackupStressor, DatasetRea
 
     def _range(self, first: str, last: str) -> dict[str, str]:
         return {"key": self._key(first), "range_end": self._key(f"{last}~")}
+
+    def backup_values(self, source: LoginSource) -> Mapping[str, str]:
+        """See BackupPlanner."""
+        port = self.settings.port_of(self.node.name)
+        is_known = port == self.settings.default_port or source.first_variable("ETCDCTL_ENDPOINTS")
+        endpoint = "" if is_known else f"--endpoints 127.0.0.1:{port}"
+        return {"endpoint": endpoint, **backup_values(source, needs_login=bool(self.settings.user))}
 
     def put(self, key: str, value: bytes) -> None:
         """See KeyConnection."""

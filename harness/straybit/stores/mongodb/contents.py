@@ -38,9 +38,7 @@ def read_collection(client: MongoClient[Any], dataset: Dataset, sample: Sample) 
         raise MissingDatasetError
     options = listed[0]["options"]
     collection = client[database].get_collection(name, read_concern=ReadConcern("local"))
-    expires = options.get("capped") or any(
-        _TTL in one for one in (options, *collection.list_indexes())
-    )
+    expires = any(_TTL in one for one in (options, *collection.list_indexes()))
 
     items = {}
     read_bytes = 0
@@ -58,6 +56,8 @@ def read_collection(client: MongoClient[Any], dataset: Dataset, sample: Sample) 
         items=items,
         is_sample=is_sample,
         size=size if size < sample.max_count else None,
-        other_writer="its TTL or its cap" if expires else "",
+        min_size=size,
+        other_writer="its TTL or its cap" if expires or options.get("capped") else "",
+        expires=expires,
     )
     return {UNSHARDED: contents}

@@ -13,17 +13,20 @@ from pymongo.read_concern import ReadConcern
 
 from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
-from straybit.stores.capabilities import BackupStressor, CandidacyQuery, Flusher
+from straybit.stores.capabilities import BackupPlanner, BackupStressor, CandidacyQuery, Flusher
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
 from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.listeners import Listener
+from straybit.stores.mongodb.backup import backup_values
 from straybit.stores.mongodb.contents import read_collection
+from straybit.stores.mongodb.objects import list_objects
 from straybit.stores.mongodb.survey import MongodbSurveyor
 from straybit.stores.own_data.contents import (
-    DatasetReader,
     Parts,
     Sample,
 )
+from straybit.stores.own_data.objects import Inventory, ObjectReader
+from straybit.stores.references import LoginSource
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 
 _Document = dict[str, Any]
@@ -77,7 +80,12 @@ class MongodbSettings(StoreSettings, frozen=True, kw_only=True):
 
 
 class MongodbDriver(
-    KeyDriver[MongodbSettings, _Client], Flusher, CandidacyQuery, BackupStressor, DatasetReader
+    KeyDriver[MongodbSettings, _Client],
+    Flusher,
+    CandidacyQuery,
+    BackupPlanner,
+    BackupStressor,
+    ObjectReader,
 ):
     """Each client talks to one member, and so needs none of the names that the members announce."""
 
@@ -266,6 +274,14 @@ class MongodbDriver(
         """See Flusher. A member waits 15 s before it shuts down, so it is killed before that."""
         self._admin("fsync")
 
+    def backup_values(self, source: LoginSource) -> Mapping[str, str]:
+        """See BackupPlanner."""
+        config = None
+        with self._request() as client:
+            if "setName" in client.admin.command("isMaster"):
+                config = client.admin.command("replSetGetConfig")["config"]
+        return backup_values(config, self.settings.auth_source if self.settings.user else None)
+
     def prepare_backup(self) -> None:
         """See BackupStressor. The second collection gets large, so a dump reaches its end later."""
         name = self.run.tables[-1]
@@ -287,6 +303,10 @@ class MongodbDriver(
         """See DatasetReader."""
         with self._request() as client:
             return read_collection(client, dataset, sample)
+
+    def list_objects(self) -> Inventory:
+        """See ObjectReader."""
+        return list_objects(self._request)
 
     def surveyor(self) -> MongodbSurveyor:
         """See Driver."""

@@ -21,6 +21,11 @@ from straybit.stores.surveyor import (
 _INTERNAL_DATABASES = frozenset({"admin", "config", "local"})
 
 
+def list_databases(client: MongoClient[Any]) -> list[str]:
+    """Return the user's, in order."""
+    return sorted(set(client.list_database_names()) - _INTERNAL_DATABASES)
+
+
 @dataclass
 class MongodbSurveyor(ReplicaSurveyor):
     """`w` and `journal` are those of the description."""
@@ -55,7 +60,7 @@ class MongodbSurveyor(ReplicaSurveyor):
     def datasets(self) -> Iterator[Dataset]:
         """See Surveyor."""
         with self.request() as client:
-            databases = sorted(set(client.list_database_names()) - _INTERNAL_DATABASES)
+            databases = list_databases(client)
         for database in databases[:MAX_DATABASES]:
             with self.request() as client:
                 names = client[database].list_collection_names(filter={"type": "collection"})

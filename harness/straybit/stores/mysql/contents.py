@@ -117,6 +117,7 @@ def _read_rows(records: _Records, dataset: Dataset, sample: Sample) -> Contents:
         items=number_duplicates((row["name"], Item(row["value"])) for row in rows),
         is_sample=is_sample,
         size=size if size < sample.max_count else None,
+        min_size=size,
         is_volatile=bool(dataset.volatility),
         other_writer="a scheduled event" if records(_EVENTS) else "",
     )

@@ -12,9 +12,10 @@ from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.chaos.workload.connections.limits import Limit, Unit
 from straybit.chaos.workload.connections.transactions import AbortedError, Committed, ListStep
-from straybit.stores.capabilities import BackupStressor
+from straybit.stores.capabilities import BackupPlanner, BackupStressor
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
 from straybit.stores.mysql.contents import find_hidden_writer, find_texts, read_table, read_texts
+from straybit.stores.mysql.objects import list_objects
 from straybit.stores.mysql.survey import MysqlSurveyor
 from straybit.stores.own_data.contents import (
     FoundText,
@@ -22,6 +23,8 @@ from straybit.stores.own_data.contents import (
     Sample,
     TableReader,
 )
+from straybit.stores.own_data.objects import Inventory, ObjectReader
+from straybit.stores.references import LoginSource
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 from straybit.stores.sql import NoTableError, SqlResult
 from straybit.stores.transactions import Level, TransactionDriver
@@ -87,7 +90,11 @@ class MysqlSettings(StoreSettings, frozen=True, kw_only=True):
 
 
 class MysqlDriver(
-    TransactionDriver[MysqlSettings, "pymysql.Connection[Any]"], BackupStressor, TableReader
+    TransactionDriver[MysqlSettings, "pymysql.Connection[Any]"],
+    BackupPlanner,
+    BackupStressor,
+    TableReader,
+    ObjectReader,
 ):
     """A replica would take the writes of root, and never pass them on, so it is sent none.
 
@@ -245,6 +252,14 @@ class MysqlDriver(
 
     # -- backups -----------------------------------------------------------------------------------
 
+    def backup_values(self, source: LoginSource) -> Mapping[str, str]:
+        """See BackupPlanner."""
+        try:
+            self.node.execute("command -v mariadb-dump", self.timeout_s)
+        except OSError:
+            return {"client": "mysql", "dump": "mysqldump --set-gtid-purged=OFF"}
+        return {"client": "mariadb", "dump": "mariadb-dump"}
+
     def prepare_backup(self) -> None:
         """See BackupStressor."""
         if not self._is_follower():
@@ -307,6 +322,10 @@ class MysqlDriver(
     def find_hidden_writer(self, dataset: Dataset) -> str:
         """See TableReader."""
         return find_hidden_writer(self._records, dataset)
+
+    def list_objects(self) -> Inventory:
+        """See ObjectReader."""
+        return list_objects(self.ask)
 
     def surveyor(self) -> MysqlSurveyor:
         """See Driver."""

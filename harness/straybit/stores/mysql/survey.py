@@ -11,7 +11,7 @@ from typing import Any
 from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.stores.surveyor import (
-    MAX_DATASETS,
+    MAX_LISTED,
     OWN_PREFIX,
     ReplicaSurveyor,
     Setting,
@@ -25,7 +25,7 @@ _TABLES = f"""
 SELECT table_schema AS db, table_name AS name, engine AS kind FROM information_schema.tables
 WHERE engine IS NOT NULL AND table_type <> 'SEQUENCE' AND locate('{OWN_PREFIX}', table_name) <> 1
     AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
-ORDER BY engine <> 'MEMORY', 1, 2 LIMIT {MAX_DATASETS + 1}
+ORDER BY engine <> 'MEMORY', 1, 2 LIMIT {MAX_LISTED}
 """
 _FILTER = re.compile("(Replicate|Binlog)_(Wild_)?(Do|Ignore)_(DB|Table)")
 

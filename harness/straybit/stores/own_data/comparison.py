@@ -78,15 +78,18 @@ class Comparison:
         self._seeded: Reading | None = None
         self._size_after: int | None = None
 
-    def keep_resting(self, now: Reading) -> None:
-        """Expect only the items that are the same in this reading. A restore writes each anew."""
+    def keep_resting(self, now: Reading, *, may_be_changed: bool | None = None) -> None:
+        """Expect only the items that are the same in this reading. A restore writes each anew.
+
+        `may_be_changed` is what the application's requests show, if those are known.
+        """
         self._was_at_rest = self._ignores_versions = True
         resting: dict[str, Parts] = {}
         for node, parts in self.before.parts.items():
             later = now.parts.get(node, {})
             resting[node] = {name: _resting(copy, later.get(name)) for name, copy in parts.items()}
             self._was_at_rest &= all(
-                _is_same(copy, later.get(name)) for name, copy in parts.items()
+                _was_at_rest(copy, later.get(name), may_be_changed) for name, copy in parts.items()
             )
         self.before = _without_versions(replace(self.before, parts=resting))
 
@@ -142,6 +145,7 @@ class Comparison:
             divergence=self._follow_disagreements(parts, after),
             was_written=bool(fates[_Fate.REWRITTEN]) or any(part.has_new_items for part in parts),
             was_at_rest=self._was_at_rest,
+            expires=any(one.expires for one in copies),
             was_seeded=self._seeded is not None,
             was_restored=was_restored,
             was_reset=was_reset,
@@ -201,7 +205,7 @@ class _Part:
             for key, item in first.items.items()
             if item != EXPIRING and all(other.items.get(key) == item for other in others)
         }
-        self.growth = _difference(_largest_size(old), _largest_size(new))
+        self.growth = _growth(old, new)
         self.advance = _difference(_furthest_end(old), _furthest_end(new))
 
     def _items_now(self, key: Hashable) -> tuple[Item | None, ...]:
@@ -255,16 +259,58 @@ class _Part:
                     yield _Disagreement(node, self._name, sizes, is_loss=True)
 
 
-def _is_same(old: Contents, new: Contents | None) -> bool:
-    return new is not None and (old.items, old.size) == (new.items, new.size)
+def _has_only_grown(old: Contents, new: Contents) -> bool:
+    """A new item may push an old one out of a sample."""
+    changed = [key for key, item in old.items.items() if new.items.get(key, item) != item]
+    left = len(old.items.keys() - new.items.keys())
+    pushed_out = max(0, _count(new) - _count(old)) if old.is_sample else 0
+    return not changed and left <= pushed_out and _count(new) >= _count(old)
+
+
+def _was_at_rest(old: Contents, new: Contents | None, may_be_changed: bool | None) -> bool:
+    """An item that is the same twice may have been different in between. Its version tells."""
+    if new is None:
+        return False
+    if may_be_changed is False:
+        return True
+    if all(item.version is not None for item in old.items.values()):
+        return not old.is_sample or _has_only_grown(old, new)
+    return may_be_changed is None and _has_only_grown(old, new)
 
 
 def _resting(old: Contents, new: Contents | None) -> Contents:
-    """Without a later copy, nothing is known to have changed."""
+    """Without a later copy, nothing is known to have changed.
+
+    A queue may have been shorter in between, so a count holds only if the oldest items have stayed.
+    """
     if new is None:
         return old
     items = {key: item for key, item in old.items.items() if new.items.get(key) == item}
-    return replace(old, items=items, size=old.size if _is_same(old, new) else None)
+    if not old.is_sample and old.size is not None:
+        return replace(old, items=items, size=len(_lasting(items)), other_writer="")
+    left = len(old.items.keys() - new.items.keys())
+    if left > max(0, _count(new) - _count(old)):
+        return replace(old, items=items, size=None, min_size=0, other_writer="")
+    smaller = min(old, new, key=_count)
+    return replace(old, items=items, size=smaller.size, min_size=smaller.min_size, other_writer="")
+
+
+def _lasting(items: Mapping[Hashable, Item]) -> list[Item]:
+    return [item for item in items.values() if item != EXPIRING]
+
+
+def _count(copy: Contents) -> int:
+    return copy.min_size if copy.size is None else copy.size
+
+
+def _growth(old: _Copies, new: _Copies) -> int:
+    """A count that has stopped at its limit still shows a loss."""
+    old_size, new_size = _largest_size(old), _largest_size(new)
+    if new_size is None:
+        return 0
+    if old_size is None:
+        return min(0, new_size - max(map(_count, old.values())))
+    return new_size - old_size
 
 
 def _has_new_versions(old: Reading, new: Reading) -> bool | None:

@@ -50,6 +50,8 @@ class Contents:
     is_sample: bool = False
     size: int | None = None
     """The exact number of all items that do not expire."""
+    min_size: int = 0
+    """Without a `size`, the number at which the count has stopped."""
     end: int | None = None
     """The position of a log, which never moves back."""
     is_volatile: bool = False
@@ -61,7 +63,8 @@ class Contents:
     identity: Hashable = None
     """A value that changes when it is dropped and created again, or truncated."""
     other_writer: str = ""
-    """See `DatasetChange`."""
+    expires: bool = False
+    """For these two, see `DatasetChange`."""
 
 
 Parts = Mapping[str, Contents]

@@ -11,7 +11,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from straybit.backends.clock import LIVE
-from straybit.chaos.history.own_data import DatasetChange, OwnDataCheck
+from straybit.chaos.history.own_data import DatasetChange, ObjectCheck, OwnDataCheck
 from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.workload.connections.pool import Connect
 from straybit.chaos.workload.recorder import describe_error
@@ -24,6 +24,7 @@ from straybit.stores.own_data.contents import (
     Sample,
     TableReader,
 )
+from straybit.stores.own_data.object_watch import ObjectWatch
 from straybit.stores.own_data.volatile import Outage, VolatileData, would_be_lost
 from straybit.stores.own_data.witness import Witness
 from straybit.stores.surveyor import MAX_DATASETS
@@ -64,6 +65,7 @@ class OwnDataWatch:
     `find_writer` returns who else can write to the store, or an empty string.
     A copy has lost the `inherited` data already. That counts if a trial would have lost it.
     With a `witness`, the driver is a `TableReader`, and the application is no unknown writer.
+    `objects` and `not_compared` are for a restore; see `OwnDataCheck`.
     """
 
     def __init__(
@@ -78,7 +80,12 @@ class OwnDataWatch:
         inherited: Sequence[tuple[Dataset, Reading]] = (),
         last_outage: Callable[[str], Outage | None] = lambda _: None,
         witness: Witness | None = None,
+        objects: ObjectWatch | None = None,
+        not_compared: str = "",
     ) -> None:
+        self._objects = objects
+        self._not_compared = not_compared
+        self._awaits_restore = False
         self._witness = witness
         self._inherited = inherited
         self._last_outage = last_outage
@@ -138,10 +145,17 @@ class OwnDataWatch:
         """See `DataWatch`."""
         with closing(self._open(())) as readers:
             readings = [readers.read(one.dataset, sample) for one, sample in self._watched]
+        if self._objects is not None:
+            self._objects.keep_resting()
+        witness, self._witness = self._witness, None  # a restore's own requests explain nothing
+        if witness is not None and witness.look().why_unread:
+            witness = None
+        self._awaits_restore = True
         remaining = []
         for (comparison, sample), reading in zip(self._watched, readings, strict=True):
             if reading.holders or not reading.lacking:
-                comparison.keep_resting(reading)
+                may_be_changed = witness.explains(comparison.dataset) if witness else None
+                comparison.keep_resting(reading, may_be_changed=may_be_changed)
                 remaining.append((comparison, sample))
         self._watched = remaining
 
@@ -189,7 +203,15 @@ class OwnDataWatch:
             has_restarted=bool(restarted),
             away=tuple(node.name for node in nodes if node.name in away),
             application=activity,
+            objects=self._compare_objects(),
+            not_compared=self._not_compared if self._awaits_restore else "",
         )
+
+    def _compare_objects(self) -> ObjectCheck | None:
+        if self._objects is None or not self._awaits_restore:
+            return None
+        gone = {name for name, change in self._changes.items() if change.is_gone}
+        return self._objects.compare(gone)
 
     def _compare_inherited(self, readers: _Readers, restarted: Collection[str]) -> None:
         outages = {node: outage for node in restarted if (outage := self._last_outage(node))}

@@ -144,6 +144,7 @@ def _read_rows(ask: _Ask, table: _Table, sample: Sample) -> Contents:
         items=number_duplicates((key, Item(row, (xmin, table.layout))) for key, row, xmin in rows),
         is_sample=is_sample,
         size=size if size < sample.max_count else None,
+        min_size=size,
         is_volatile=table.is_unlogged,
         survives_clean_stop=True,
         lifetime=table.last_reset,

@@ -17,7 +17,7 @@ from straybit.chaos.workload.connections.connection import RefusedError, UnmetEr
 from straybit.chaos.workload.connections.limits import Limit, Unit
 from straybit.chaos.workload.connections.replication import EndlessLogError
 from straybit.chaos.workload.connections.transactions import AbortedError
-from straybit.stores.capabilities import BackupStressor, Flusher, LogDriver
+from straybit.stores.capabilities import BackupPlanner, BackupStressor, Flusher, LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.listeners import Listener
 from straybit.stores.own_data.contents import (
@@ -27,11 +27,14 @@ from straybit.stores.own_data.contents import (
     Sample,
     TableReader,
 )
-from straybit.stores.postgres import patroni
+from straybit.stores.own_data.objects import Inventory, ObjectReader
+from straybit.stores.postgres import objects, patroni
 from straybit.stores.postgres.contents import find_hidden_writer, find_texts, read_table, read_texts
-from straybit.stores.postgres.survey import PostgresSurveyor
+from straybit.stores.postgres.survey import DATABASES, PostgresSurveyor
+from straybit.stores.references import LoginSource
 from straybit.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.stores.sql import NoTableError, SqlResult
+from straybit.stores.surveyor import MAX_DATABASES
 from straybit.stores.transactions import Level, TransactionDriver
 
 
@@ -162,8 +165,10 @@ class PostgresDriver(
     TransactionDriver[PostgresSettings, pg8000.native.Connection],
     LogDriver,
     Flusher,
+    BackupPlanner,
     BackupStressor,
     TableReader,
+    ObjectReader,
 ):
     """A standby answers reads, and refuses writes."""
 
@@ -268,9 +273,28 @@ class PostgresDriver(
         self._move_to(dataset)
         return find_hidden_writer(self.ask, dataset)
 
+    def backup_values(self, source: LoginSource) -> Mapping[str, str]:
+        """See BackupPlanner."""
+        if self.ask("SHOW is_superuser").rows[0][0] != "on":
+            raise OSError("pg_dumpall needs a superuser, and straybit has found no such login")
+        return {}
+
+    def list_objects(self) -> Inventory:
+        """See ObjectReader. The survey names the databases that cannot be opened."""
+        inventory = objects.list_roles(self.ask)
+        for (database,) in self.ask(DATABASES).rows[:MAX_DATABASES]:
+            self._use(database)
+            with suppress(LoginError):
+                self.ask("SET jit = off")
+                objects.add_database(inventory, self.ask, database)
+        return inventory
+
     def _move_to(self, dataset: Dataset) -> None:
         """Let the session use a table's database."""
-        if (database := dataset.path[0]) != self.settings.database:
+        self._use(dataset.path[0])
+
+    def _use(self, database: str) -> None:
+        if database != self.settings.database:
             self._disconnect()
             self.settings = msgspec.structs.replace(self.settings, database=database)
 

@@ -13,7 +13,7 @@ from straybit.stores.postgres import patroni
 from straybit.stores.sql import SqlDriver
 from straybit.stores.surveyor import (
     MAX_DATABASES,
-    MAX_DATASETS,
+    MAX_LISTED,
     OWN_PREFIX,
     ReplicaSurveyor,
     Setting,
@@ -24,14 +24,14 @@ SELECT name, setting FROM pg_settings
 WHERE name IN ('fsync', 'synchronous_commit', 'data_checksums', 'ssl', 'max_slot_wal_keep_size')
     OR name = 'primary_slot_name' AND pg_is_in_recovery()
 """
-_DATABASES = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid"
+DATABASES = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid"
 _TABLES = f"""
 SELECT nspname, relname, relpersistence = 'u', current_setting('synchronous_commit')
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE relkind = 'r' AND nspname !~ '^(pg_|information_schema$)' AND relname !~ '^{OWN_PREFIX}'
     AND NOT EXISTS (SELECT FROM pg_depend
         WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
-ORDER BY 3 DESC, 1, 2 LIMIT {MAX_DATASETS + 1}
+ORDER BY 3 DESC, 1, 2 LIMIT {MAX_LISTED}
 """
 """This leaves out temporary tables, and those of extensions."""
 
@@ -64,7 +64,7 @@ class PostgresSurveyor(ReplicaSurveyor):
 
     def datasets(self) -> Iterator[Dataset]:
         """See Surveyor."""
-        databases = [name for (name,) in self.driver.ask(_DATABASES).rows]
+        databases = [name for (name,) in self.driver.ask(DATABASES).rows]
         unseen = databases[MAX_DATABASES:]
         for database in databases[:MAX_DATABASES]:
             try:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 import re
+import shlex
 import socket
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -21,7 +22,7 @@ from redis.exceptions import MovedError, NoPermissionError
 from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.chaos.workload.connections.limits import Limit, Unit
-from straybit.stores.capabilities import BackupStressor, LateSaver, LogDriver
+from straybit.stores.capabilities import BackupPlanner, BackupStressor, LateSaver, LogDriver
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import BATCH, KeyDriver, batches_of
 from straybit.stores.listeners import Listener
@@ -33,6 +34,7 @@ from straybit.stores.own_data.contents import (
 )
 from straybit.stores.redis.contents import DatabaseReader
 from straybit.stores.redis.survey import RedisSurveyor
+from straybit.stores.references import LoginSource
 from straybit.stores.settings import Count, StoreSettings
 
 MAX_LAG_S = 2
@@ -80,7 +82,12 @@ class _SocketConnection(redis.Connection):
 
 
 class RedisDriver(
-    KeyDriver[RedisSettings, redis.Connection], LogDriver, LateSaver, BackupStressor, TextFinder
+    KeyDriver[RedisSettings, redis.Connection],
+    LogDriver,
+    LateSaver,
+    BackupPlanner,
+    BackupStressor,
+    TextFinder,
 ):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and is sent no writes.
 
@@ -371,6 +378,21 @@ class RedisDriver(
             cursor, names = self.ask("SCAN", cursor or 0, "MATCH", pattern, "COUNT", 10_000)
             for name in names:  # one at a time, since their slots differ
                 self.ask("UNLINK", name)
+
+    def backup_values(self, source: LoginSource) -> Mapping[str, str]:
+        """See BackupPlanner. With `appendonly yes`, a server only loads its log."""
+
+        def setting(name: str) -> str:
+            return str(self.ask("CONFIG", "GET", name)[1], errors="replace")
+
+        name = setting("appendfilename" if setting("appendonly") == "yes" else "dbfilename")
+        if self._is_cluster:
+            raise OSError("each shard of a cluster needs its own")
+        return {
+            "login": 'REDISCLI_AUTH="$STRAYBIT_PASSWORD"' if self.settings.password else "",
+            "user": '--user "$STRAYBIT_USER"' if self.settings.user else "",
+            "file": shlex.quote(f"{setting('dir')}/{name}"),
+        }
 
     def save_folder(self) -> str:
         """See LateSaver."""

@@ -7,7 +7,7 @@ from functools import cached_property
 
 import msgspec
 
-from straybit.chaos.checkers.application_writes import AROUND_BACKUP, describe_harm, describe_late
+from straybit.chaos.checkers.application_writes import describe_harm, describe_late
 from straybit.chaos.checkers.availability import has_every_write_failed
 from straybit.chaos.checkers.damage import is_receiver
 from straybit.chaos.checkers.data.lanes import draw_lanes
@@ -210,8 +210,6 @@ class WriteOnceFindings(DataFindings):
                 gaps["a full load"] = layout.why_light
             for node, error in ledger.unreadable.items():
                 gaps[f"reads through {node}"] = error
-            if layout.excused_until:
-                gaps[f"the writes through {layout.name} around a backup"] = AROUND_BACKUP
             if ledger.expired:
                 gaps["older writes"] = EXPIRED
         return gaps

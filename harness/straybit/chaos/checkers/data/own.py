@@ -127,6 +127,7 @@ class OwnDataFindings(DataFindings):
         amounts = {one.store: describe_files(one) or _describe_amount(one) for one in checks}
         doubts = [*self._describe_doubts(), *self._describe_unread()]
         doubts += [line for one in checks for line in describe_warnings(one)]
+        doubts += [line for one in checks for line in _describe_objects(one)]
         has_read_stores = all(survey.name in amounts for survey in self.history.surveys)
         is_empty = has_read_stores and lacks_data(checks) and not self.proven
         return msgspec.structs.replace(
@@ -179,6 +180,23 @@ def name_datasets(datasets: Sequence[Dataset]) -> str:
     return f"{first} (also {', '.join(others)})" if others else first
 
 
+def _describe_objects(check: OwnDataCheck) -> Iterator[str]:
+    """Yield what a restore lacks without known harm, and what was not compared after it."""
+    if check.not_compared:
+        yield f"after the restore of {check.store}, straybit did not compare {check.not_compared}"
+    if check.objects is None:
+        return
+    for what, why in check.objects.unread.items():
+        yield f"after the restore of {check.store}, straybit could not compare {what} ({why})"
+    for lost in check.objects.lost:
+        if lost.is_unused:
+            more = f" and {lost.count - 1:,} more" if lost.count > 1 else ""
+            yield (
+                f"the restore of {check.store} lacks your {lost.kind} {lost.names[0]}{more}, "
+                "which no service is known to use"
+            )
+
+
 def _describe_amount(check: OwnDataCheck) -> str:
     changes = [change for change in check.changes if change.nodes or change.is_gone]
     if not changes:
@@ -197,6 +215,8 @@ def _describe_amount(check: OwnDataCheck) -> str:
     nodes = sorted({node for change in changes for node in change.nodes})
     if nodes and not check.service:
         line += f", on {', '.join(nodes)}"
+    if check.objects and check.objects.compared:
+        line += f"; it also compared {count_of(check.objects.compared, 'other object')} by name"
     return "; ".join([line, *check.omissions])
 
 

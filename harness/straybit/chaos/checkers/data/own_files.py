@@ -43,6 +43,11 @@ def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
         names = ", ".join(folders[:MAX_FOLDERS]) + " and more" * (len(folders) > MAX_FOLDERS)
         if fate is FileFate.REBUILT:
             yield f"a new container of {check.store} had to build files in {names} again"
+        elif check.is_restored and is_mounted:
+            yield (
+                f"after the restore, {check.store} lacks files in {names}, or has others. "
+                "No row or page names them; if they are data, add them to the backup"
+            )
         elif fate is FileFate.MISSING and not is_mounted:
             yield (
                 f"{check.store} lost files in {names}, which no volume keeps. "

@@ -22,12 +22,14 @@ from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.checkers.restores import Restore, find_restores
 from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.durations import format_duration
+from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.history.operations import StoreLayout
 from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.values import value_of
 from straybit.journal.data_checks import DataCheck
 
 _ONLY_OWN_DATA = "the backup has only your own data, and none of straybit's writes"
+_NOTHING_BACK = "the restore brought back no row and no file"
 _FIRST_START = "as from a script of the first start"
 _ADD_DATA = "let the test add some data before the trial, with cluster.exec(SERVICE, COMMAND)"
 
@@ -47,13 +49,37 @@ class RestoreFindings(DataFindings):
         """See DataFindings."""
         return [restore.log.layout for restore in self.restores]
 
+    @property
+    def has_checked(self) -> bool:
+        """See DataFindings. A whole application may have no workload."""
+        return self.history.has_restore
+
+    @property
+    def _of_stores(self) -> list[Restore]:
+        """The ledger requires the writes through an application, whatever else is back."""
+        return [one for one in self.restores if not one.log.layout.is_application]
+
+    @property
+    def _whole(self) -> BackupRecord | None:
+        backup = self.history.backup
+        return backup if backup and backup.is_whole else None
+
+    @property
+    def _has_any_write(self) -> bool:
+        return any(restore.log.restored for restore in self.restores)
+
     # -- harm --------------------------------------------------------------------------------------
 
     @property
     def harm(self) -> list[str]:
         """See DataFindings."""
         harms = self._find_harm()
-        return [about_store(self.history, layout.name, line) for layout, _, line in harms]
+        lines = [about_store(self.history, layout.name, line) for layout, _, line in harms]
+        return [*filter(None, [self._describe_total_loss()]), *lines]
+
+    def find_risks(self) -> list[Risk]:
+        """See DataFindings."""
+        return [Risk.LOST_WRITES] * bool(self._describe_total_loss()) + super().find_risks()
 
     def find_risks_by_store(self) -> list[tuple[StoreLayout, Risk]]:
         """See DataFindings."""
@@ -66,14 +92,14 @@ class RestoreFindings(DataFindings):
         return "the restore brought back none of the writes"
 
     def _find_harm(self) -> Iterator[tuple[StoreLayout, Risk, str]]:
-        for restore in self.restores:
+        for restore in self._of_stores:
             if line := self._describe_emptiness(restore):
                 yield restore.log.layout, Risk.LOST_WRITES, line
             if restore.holes:
                 yield restore.log.layout, Risk.WRONG_DATA, _describe_holes(restore)
 
     def _describe_emptiness(self, restore: Restore) -> str:
-        if not restore.has_left_out_all:
+        if not restore.has_left_out_all or self._whole:  # one of its stores may be a cache
             return ""
         line = f"none of the {len(restore.writes):,} acknowledged writes is back after the restore"
         folder = restore.backup.folder
@@ -81,12 +107,45 @@ class RestoreFindings(DataFindings):
             return f"{line}, and the backup wrote nothing to {folder.path}"
         checks = (one for one in self.history.own_data if one.store == restore.log.layout.name)
         has_own_data = any(check.changes for check in checks)
+        if restore.backup.interruption and not self._has_brought_own_data:
+            return line
         return "" if has_own_data and restore.backup.own_losses is not None else line
+
+    @property
+    def _has_brought_own_data(self) -> bool:
+        """Whether any item is back that the new servers have not made by themselves."""
+        changes = (change for check in self.history.own_data for change in check.changes)
+        restored = (one for one in changes if one.was_restored or not one.was_seeded)
+        return any(change.kept for change in restored)
+
+    def _describe_total_loss(self) -> str:
+        if (backup := self._whole) is None or self._has_any_write:
+            return ""
+        if backup.folder and not backup.folder.new_files:
+            return f"the backup wrote nothing to {backup.folder.path}"
+        has_anything = backup.restored_files or self._has_brought_own_data
+        return "" if has_anything or not backup.interruption else _NOTHING_BACK
+
+    def _find_doubts(self) -> Iterator[str]:
+        if survivors := "".join([one.backup.survivors for one in self.restores][:1]):
+            yield (
+                f"data survived the disaster: {survivors}. If a node loads a backup when it "
+                "starts, put that backup in place with `restore_files`"
+            )
+        if self.restores and not any(restore.overlap for restore in self.restores):
+            yield "no write overlapped the backup; raise the store's `rate`"
+        if self._whole is None:
+            for restore in self._of_stores:
+                yield from _doubt_without_writes(restore)
+        elif not self._has_any_write:
+            if not (self._whole.restored_files or self._has_brought_own_data):
+                yield f"{_NOTHING_BACK}. If the application has no data yet, use it first"
+            yield from _doubt_age(self._whole, "the restored data")
 
     @property
     def doubt(self) -> str:
         """See DataFindings."""
-        doubts = [doubt for restore in self.restores for doubt in _find_doubts(restore)]
+        doubts = list(self._find_doubts())
         if doubts:
             return doubts[0]
         if unrestored := self._name_seeded(was_restored=False):
@@ -111,6 +170,8 @@ class RestoreFindings(DataFindings):
     def describe(self) -> tuple[list[str], list[str]]:
         """See DataFindings."""
         lines = [line for restore in self.restores for line in self._measure(restore)]
+        if (took_s := check_recovery(self.history).at_most_s) is not None and self._whole:
+            lines.insert(0, f"the restore of everything took {format_duration(took_s)}")
         if unproven := self._name_seeded(was_restored=None):
             lines.append(
                 f"this does not show that the backup has {unproven}, which the new server had "
@@ -120,7 +181,8 @@ class RestoreFindings(DataFindings):
 
     def _measure(self, restore: Restore) -> Iterator[str]:
         took_s = check_recovery(self.history).at_most_s
-        parts = [] if took_s is None else [f"took {format_duration(took_s)}"]
+        is_timed_elsewhere = self._whole or restore.log.layout.is_application
+        parts = [] if took_s is None or is_timed_elsewhere else [f"took {format_duration(took_s)}"]
         if restore.lost_s is not None and not restore.missing:
             parts.append("lost no write")
         elif restore.lost_s is not None:
@@ -128,13 +190,18 @@ class RestoreFindings(DataFindings):
         if parts:
             line = f"the restore {', and '.join(parts)}"
             yield about_store(self.history, restore.log.layout.name, line)
-        if restore.has_left_out_all and not self.harm:
-            yield f"its moment and the lost time were not checked: {_ONLY_OWN_DATA}"
+        if restore.has_left_out_all and not self.harm and restore in self._of_stores:
+            line = f"its moment and the lost time were not checked: {_ONLY_OWN_DATA}"
+            yield about_store(self.history, restore.log.layout.name, line)
 
     def find_gaps(self) -> dict[str, str]:
         """See DataFindings."""
         gaps = {}
-        for restore in self.restores:
+        if self.history.backup and self.history.backup.lacks_restart:
+            gaps["a restart on the restored data"] = "the application took too long to work at all"
+        if self._whole and not self._has_any_write:
+            gaps["the time that the restore loses"] = "that needs `write` and `read`"
+        for restore in self._of_stores:
             if restore.has_left_out_all:
                 gaps["that the backup is of one moment, and the time it loses"] = _ONLY_OWN_DATA
             elif not restore.shards:
@@ -176,15 +243,8 @@ def _describe_holes(restore: Restore) -> str:
     )
 
 
-def _find_doubts(restore: Restore) -> Iterator[str]:
+def _doubt_without_writes(restore: Restore) -> Iterator[str]:
     backup = restore.backup
-    if backup.survivors:
-        yield (
-            f"data survived the disaster: {backup.survivors}. "
-            "If a node loads a backup when it starts, put that backup in place with `restore_files`"
-        )
-    if not restore.overlap:
-        yield "no write overlapped the backup; raise the store's `rate`"
     if not restore.has_left_out_all:
         return
     subject = "none of straybit's writes is back, and your own data"
@@ -195,7 +255,11 @@ def _find_doubts(restore: Restore) -> Iterator[str]:
             f"{subject} was there before the restore, {_FIRST_START}. "
             f"To test the backup, {_ADD_DATA}"
         )
-    elif backup.folder is None:
+    yield from _doubt_age(backup, subject)
+
+
+def _doubt_age(backup: BackupRecord, subject: str) -> Iterator[str]:
+    if backup.folder is None:
         yield f"{subject} may be from an older backup. Set the `folder` of the backups"
     elif backup.folder.old_files:
         yield (

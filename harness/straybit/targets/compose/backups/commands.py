@@ -1,18 +1,20 @@
 """Run the commands of a backup or a restore in a copy.
 
 A command runs in its service's container, as with `docker compose exec`. If that is not running,
-it gets a new one, as with `docker compose run`.
+it gets a new one, as with `docker compose run`. So do the arguments for an entry point.
 """
 
 from __future__ import annotations
 
+import shlex
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.targets.compose.backups.containers import DrillContainers
 from straybit.targets.compose.containers.services import ComposeServices
@@ -26,9 +28,20 @@ _Step = Callable[[], str]
 
 
 class DrillCommands:
-    """Methods raise BackendError. `key` names the commands, which may contain passwords."""
+    """Methods raise BackendError. `key` names the commands, which may contain passwords.
 
-    def __init__(self, containers: DrillContainers, services: ComposeServices) -> None:
+    `logins` has the variables that the commands of some containers get.
+    """
+
+    def __init__(
+        self,
+        containers: DrillContainers,
+        services: ComposeServices,
+        with_entrypoint: Collection[str],
+        logins: Mapping[str, Mapping[str, str]],
+    ) -> None:
+        self._with_entrypoint = with_entrypoint
+        self._logins = logins
         self._containers = containers
         self._services = services
         self._engine = services.application.engine
@@ -54,8 +67,14 @@ class DrillCommands:
     def _prepare(self, key: str, commands: Mapping[str, str]) -> list[_Step]:
         steps: list[_Step] = []
         for name, command in commands.items():
-            if name in self._services.names and self._services.running(name):
-                steps.append(partial(self._execute, name, UserCommand(key, command, TIMEOUT_S)))
+            login = self._logins.get(name, {})
+            if service_of(name) in self._with_entrypoint:
+                words = _split_arguments(command, name)
+                id = self._containers.create_job(name, words, login, keeps_entrypoint=True)
+                steps.append(partial(self._run_job, key, name, id))
+            elif name in self._services.names and self._services.running(name):
+                script = UserCommand(key, command, TIMEOUT_S, variables=login)
+                steps.append(partial(self._execute, name, script))
             else:
                 steps.append(partial(self._run_job, key, name, self._create_job(name, command)))
         return steps
@@ -68,10 +87,11 @@ class DrillCommands:
         return ""
 
     def _create_job(self, name: str, command: str) -> str:
-        id = self._containers.create_job(name, ["sh", "-c", command])
+        login = self._logins.get(name, {})
+        id = self._containers.create_job(name, ["sh", "-c", command], login)
         if self._has_shell(id):
             return id
-        return self._containers.create_job(name, split_plain_command(command, name))
+        return self._containers.create_job(name, split_plain_command(command, name), login)
 
     def _has_shell(self, id: str) -> bool:
         try:
@@ -100,6 +120,13 @@ class DrillCommands:
             return ""
         output = self._services.application.quote_log("Its output ends with:", id)
         return "\n".join([f"{failure}: {reason}", *output])
+
+
+def _split_arguments(command: str, name: str) -> list[str]:
+    try:
+        return shlex.split(command)
+    except ValueError as error:
+        raise EngineError(f"the arguments for the entry point of {name}: {error}") from None
 
 
 def _first_failure(steps: Sequence[_Step]) -> str:

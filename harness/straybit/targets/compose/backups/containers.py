@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
 from functools import partial
+from pathlib import PurePosixPath
 from typing import Any
 
 from straybit.backends.containers.containers import ONE_OFF, service_of
 from straybit.backends.containers.covers import CONFINEMENT
-from straybit.backends.threads import DeferredSignals
+from straybit.targets.compose.backups.folders import ContainerMounts
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
@@ -17,8 +18,6 @@ from straybit.targets.compose.maintenance.settings import MountChanges
 from straybit.targets.compose.maintenance.substitutes import create_substitute
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.disk.protocol import VOLUMES
-
-_NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
 
 
 class DrillContainers:
@@ -42,16 +41,24 @@ class DrillContainers:
                 else f"the compose file has no service {service!r}"
             )
 
-    def volumes_of(self, name: str) -> dict[str, str]:
-        """Return the copy's own volume at each mount point. A read-only one may be the user's."""
+    def mounts_of(self, name: str) -> ContainerMounts:
+        """Return the copy's own mounts. A read-only volume may be the user's."""
         id = self._id_of(name)
         self._copy.require_separation(id)
-        volumes = {}
-        for mount in self._copy.engine.inspect(id, f"{name} cannot be inspected").mounts:
+        details = self._copy.engine.inspect(id, f"{name} cannot be inspected")
+        subpaths = {
+            mount.target.rstrip("/"): mount.volume_options.subpath.strip("/")
+            for mount in details.host_config.mounts
+        }
+        mounts = ContainerMounts()
+        for mount in details.mounts:
+            point = mount.destination.rstrip("/")
+            if mount.is_writable and mount.type != "tmpfs":
+                mounts.writable.add(point)
             is_own = mount.is_writable or mount.name in self._disks.created.names
             if mount.type == "volume" and is_own:
-                volumes[mount.destination.rstrip("/")] = mount.name
-        return volumes
+                mounts.paths[point] = PurePosixPath(mount.name, subpaths.get(point, ""))
+        return mounts
 
     def _id_of(self, name: str) -> str:
         """A job gets a container that never starts."""
@@ -70,53 +77,45 @@ class DrillContainers:
         words = [*CONFINEMENT, *mounts, "--entrypoint=python3", *program]
         return self._disks.agents.enter_context(closing(AgentProcess(words, self._disks.labels)))
 
-    def replace(self, names: Collection[str]) -> None:
-        """Give stopped containers new ones, with the same volumes."""
-        new_ids: dict[str, str] = {}
-        with DeferredSignals():
-            for name in self._services.with_guests(names):
-                old_id = self._services.id_of(name)
-                new_ids[old_id] = self._create(name, partial(_following, new_ids))
-                self._services.switch(name, new_ids[old_id])
-
-    def create_job(self, name: str, words: Sequence[str]) -> str:
+    def create_job(
+        self,
+        name: str,
+        words: Sequence[str],
+        variables: Mapping[str, str],
+        *,
+        keeps_entrypoint: bool = False,
+    ) -> str:
         """Return the id of a container like that of a name, which will run one command.
 
         Unlike one of `docker compose run`, it also has the same anonymous volumes.
         """
-        return self._create(name, partial(_as_job, words))
-
-    def _create(self, name: str, adjust: partial[dict[str, Any]]) -> str:
+        command = {"Cmd": list(words)}
+        if not keeps_entrypoint:
+            command = {"Entrypoint": list(words), "Cmd": []}
         return create_substitute(
             self._copy.engine,
             self._id_of(name),
             service=self._model[service_of(name)],
             disks=self._disks,
             changes=MountChanges(),
-            adjust=adjust,
+            adjust=partial(_as_job, command, variables),
         )
 
 
-def _following(new_ids: Mapping[str, str], body: dict[str, Any]) -> dict[str, Any]:
-    """Let a container use the namespaces of those that have replaced its hosts."""
-    config = dict(body["HostConfig"])
-    for key in _NAMESPACES:
-        kind, _, id = (config.get(key) or "").partition(":")
-        if kind == "container":
-            config[key] = f"container:{new_ids.get(id, id)}"
-    return body | {"HostConfig": config}
-
-
-def _as_job(words: Sequence[str], body: dict[str, Any]) -> dict[str, Any]:
+def _as_job(
+    command: Mapping[str, list[str]], variables: Mapping[str, str], body: dict[str, Any]
+) -> dict[str, Any]:
+    """It gets no alias, address or port of its service, but it keeps its `links`."""
     labels = {key: value for key, value in body["Labels"].items() if key != SUBSTITUTES}
-    networks = body["NetworkingConfig"]["EndpointsConfig"]
+    places = body["NetworkingConfig"]["EndpointsConfig"]
+    links = {network: {"Links": place.get("Links")} for network, place in places.items()}
     return body | {
-        "Entrypoint": list(words),
-        "Cmd": [],
+        **command,
+        "Env": [*body["Env"], *(f"{name}={value}" for name, value in variables.items())],
         "Healthcheck": {"Test": ["NONE"]},
         "Labels": {**labels, ONE_OFF: "True"},
         "OpenStdin": False,
         "Tty": False,
-        "HostConfig": {**body["HostConfig"], "RestartPolicy": {"Name": "no"}},
-        "NetworkingConfig": {"EndpointsConfig": {network: {} for network in networks}},
+        "HostConfig": {**body["HostConfig"], "RestartPolicy": {"Name": "no"}, "PortBindings": {}},
+        "NetworkingConfig": {"EndpointsConfig": links},
     }

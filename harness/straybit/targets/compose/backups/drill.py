@@ -4,30 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from functools import partial
 
-from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
-from straybit.chaos.backups import Backups, Loss
+from straybit.chaos.backups import Backups, Loss, RestoreWitness
 from straybit.chaos.errors import InvalidTrial, Retry, UnsupportedError
 from straybit.chaos.history.backup import FolderChange
+from straybit.chaos.history.problems import Problem
+from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.workload.connections.connection import Kind
 from straybit.targets.compose.backups.commands import DrillCommands
 from straybit.targets.compose.backups.containers import DrillContainers
 from straybit.targets.compose.backups.folders import StoreFolders
+from straybit.targets.compose.backups.revival import Revival
+from straybit.targets.compose.backups.scope import DisasterScope
 from straybit.targets.compose.description.backups import EXAMPLE
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import halt
-from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.store_drivers.driven_backup import DrivenBackup
 from straybit.targets.compose.system.node_disks import explaining
-from straybit.targets.compose.system.readiness import START_POLL_S
 from straybit.targets.compose.system.system import ComposeSystem
-from straybit.waiting import waiting_for
 from straybit_faults.names import suggest_alternatives
-
-UNCHANGED_S = 10.0
-"""An empty server may lack a login or a peer until the restore. It gets this long to find them."""
 
 
 class ContainerBackups(Backups):
@@ -60,44 +58,50 @@ class ContainerDrill:
     ) -> None:
         self._system = system
         self._host = host = system.backend
-        self._services = host.services
-        assert host.services.copy is not None, "a drill only runs on a copy"
-        self._drill_containers = DrillContainers(system, host.services.copy)
-        self._runner = DrillCommands(self._drill_containers, host.services)
+        self._services = services = host.services
+        assert services.copy is not None, "a drill only runs on a copy"
+        self._scope = scope = DisasterScope(host, name)
+        self.is_whole = scope.is_whole
+        self._containers = DrillContainers(system, services.copy)
         self._explaining = partial(explaining, fault)
         self._keeps_old = keeps_old
         self._fills_disk = fills_disk
-        description = host.services.description
-        self._settings = description.backups[name]
-        store = description.stores.get(name) or description.driven.get(name)
-        self._containers = host.containers_of(*(store.nodes if store else [name]))
-        self.nodes = tuple(map(host.node_of, self._containers))
-        driven = (one for one in host.driven if self._containers[0] in one.containers)
-        self._store = DrivenBackup(next(driven, None))
         with self._explaining():
-            if (fills_disk or not keeps_old) and not self._settings.folders:
+            if (fills_disk or not keeps_old) and not scope.settings.folders:
                 raise VolumeRefusedError(f"it needs the `folder` of backups.{name}")
-            self._drill_containers.require(self._involved)
+            self._containers.require(scope.involved)
             self._require_volumes()
+            if self.is_whole:
+                self._require_own_data()
+                self._folders = self._find_folders()
+                scope.spare(self._folders.doom_all(scope.victims))
+        self.nodes = tuple(map(host.node_of, scope.victims))
+        driven = [one for one in host.driven if one.containers[0] in scope.victims]
+        self._stores = DrivenBackup(driven, are_optional=self.is_whole)
+        self._runner = DrillCommands(
+            self._containers, services, scope.settings.keep_entrypoint, self._stores.logins
+        )
+        self._revival = Revival(system, services.copy, scope, self._stores.answer)
 
     def _require_volumes(self) -> None:
-        for name, (folder, *_) in self._system.disks.finder.unmounted_data(
-            self._containers
-        ).items():
+        unmounted = self._system.disks.finder.unmounted_data(self._scope.stores)
+        for name, (folder, *_) in unmounted.items():
             raise VolumeRefusedError(
                 f"{name} keeps data in {folder.path}, which is in no volume, and so out of a "
                 f"restore's reach. Give it a volume at {folder.point}"
             )
 
-    def _commands(self, key: str, leader: str) -> dict[str, str]:
-        return self._settings.commands(container_of(leader), self._services.description.groups)[key]
+    def _require_own_data(self) -> None:
+        others = [name for name in self._scope.victims if name not in self._scope.stores]
+        if others and not self._services.description.own_data:
+            entries = ", ".join(f"{name}: {{}}" for name in dict.fromkeys(map(service_of, others)))
+            raise VolumeRefusedError(
+                f"it has to compare your files. Add `copy: true` and `own_data: {{{entries}}}`"
+            )
 
-    @property
-    def _involved(self) -> list[str]:
-        """The nodes, and the containers of the commands."""
-        by_key = self._settings.commands(self._containers[0], self._services.description.groups)
-        runners = (name for commands in by_key.values() for name in commands)
-        return list(dict.fromkeys([*self._containers, *runners]))
+    def _find_folders(self) -> StoreFolders:
+        mounts = {name: self._containers.mounts_of(name) for name in self._scope.involved}
+        return StoreFolders(mounts, self._scope.settings.folders)
 
     # -- before the workload -----------------------------------------------------------------------
 
@@ -110,45 +114,69 @@ class ContainerDrill:
             for name in self._services.names:
                 if not self._services.running(name):
                     raise VolumeRefusedError(f"{name} is not running. End that fault first")
-            disks.set_aside(self._containers)
+            disks.set_aside(self._scope.victims)
             disks.has_disaster = True
-            self._folders = self._find_folders()
+            if not self.is_whole:
+                self._folders = self._find_folders()
+                self._folders.doom_store(self._find_data_points())
             if self._fills_disk:
                 self._require_private_disk()
-            self._folders.agent = self._drill_containers.open_agent(self._folders.volumes)
-            disks.agents.enter_context(self._store.during_drill())
+            self._folders.agent = self._containers.open_agent(self._folders.volumes)
+            disks.agents.enter_context(self._stores.during_drill())
+            if self.is_whole:
+                self._leave_out_survivors()
+                self._leave_out_brokers()
             if not self._keeps_old:
                 self._folders.remove_backups()
 
-    def _find_folders(self) -> StoreFolders:
-        scope = self._system.disks.finder.current()
-        data_points = {}
-        for name in self._containers:
-            mounts = scope.mounts.get(name, {})
-            data_points[name] = {point for point, volume in mounts.items() if volume}
-        volumes = {name: self._drill_containers.volumes_of(name) for name in self._involved}
-        return StoreFolders(volumes, data_points, self._settings.folders)
+    def _find_data_points(self) -> dict[str, set[str]]:
+        mounts = self._system.disks.finder.current().mounts
+        return {
+            name: {point for point, volume in mounts.get(name, {}).items() if volume}
+            for name in self._scope.victims
+        }
 
     def _require_private_disk(self) -> None:
         if self._folders.of_backups not in self._system.disks.private.covers.volumes:
             raise VolumeRefusedError("its `folder` is on no disk that straybit can fill")
+
+    def _leave_out_survivors(self) -> None:
+        """What the disaster does not take must not count as restored."""
+        spared = {}
+        for name in self._services.names:
+            files = self._folders.find_single_files(name)
+            spared[name] = (*self._folders.find_kept(name), *files)
+            if files:
+                paths = ", ".join(files)
+                gap = f"The backup of {paths} in {name}: the disaster takes only folders."
+                self._host.other_gaps[gap] = None
+        self._system.disks.agents.enter_context(self._host.own_data.sparing(spared))
+
+    def _leave_out_brokers(self) -> None:
+        stores = self._system.data.stores
+        for broker in [store for store in stores if store.nodes_with(Kind.RECEIVE)]:
+            stores.remove(broker)
+            self._system.disks.agents.callback(stores.append, broker)
+            gap = f"The backup of {broker.name}: after a disaster, a broker only has to work again."
+            self._host.other_gaps[gap] = None
 
     # -- the backup --------------------------------------------------------------------------------
 
     def prepare_store(self) -> str:
         """See Drill."""
         with self._explaining():
+            self._revival.learn()
             self._folders.mark()
-        return self._store.prepare()
+        return self._stores.prepare()
 
     def churn(self) -> str:
         """See Drill."""
-        return self._store.churn()
+        return self._stores.churn()
 
     def begin_backup(self, leader: str) -> Future[str]:
         """See Drill."""
         with self._explaining():
-            return self._runner.start("backup", self._commands("backup", leader))
+            return self._runner.start("backup", self._scope.commands("backup", leader))
 
     @contextmanager
     def filling_disk(self) -> Iterator[Callable[[], bool]]:
@@ -163,70 +191,84 @@ class ContainerDrill:
 
     def describe_archive(self) -> str:
         """See Drill."""
-        return self._store.describe_archive()
+        return self._stores.describe_archive()
+
+    def interrupt(self) -> None:
+        """See Drill."""
+        with self._explaining():
+            halt(self._services, self._scope.stores or self._scope.victims)
+
+    def end_interruption(self) -> None:
+        """See Drill."""
+        with self._explaining():
+            self._system.disks.start(self._scope.stores or self._scope.victims)
+            if problems := self._system.await_restart() or self._revival.await_application():
+                raise InvalidTrial(f"after the kill during the backup, {problems[0]}")
+
+    # -- the disaster, and the restore -------------------------------------------------------------
 
     def halt(self) -> None:
         """See Drill."""
         with self._explaining():
-            halt(self._services, self._containers)
-
-    def restart(self) -> None:
-        """See Drill."""
-        with self._explaining():
-            self._system.disks.start(self._containers)
-            if problems := self._system.await_restart():
-                raise InvalidTrial(f"the store did not work again after the kill: {problems[0]}")
-
-    # -- the disaster, and the restore -------------------------------------------------------------
+            halt(self._services, self._scope.victims)
 
     def lose_data(self, pattern: str) -> Loss:
         """See Drill."""
         with self._explaining():
-            survivors = (
-                self._folders.describe_survivors(pattern) if self._settings.restore_files else ""
-            )
+            is_unseen = self._scope.settings.restore_files and pattern
+            survivors = self._folders.describe_survivors(pattern) if is_unseen else ""
             losses = self._folders.erase_data()
-            self._drill_containers.replace(self._containers)
+            self._revival.replace()
+            self._folders.mark()
         receipts = {self._host.node_of(name): loss for name, loss in losses.items()}
         return Loss({node: f"{node} lost {loss}" for node, loss in receipts.items()}, survivors)
 
-    def restore(self, leader: str, *, inspect_empty: Callable[[], None]) -> str:
+    def restore(self, leader: str, witness: RestoreWitness) -> str:
         """See Drill."""
-        with self._explaining(), self._without_application():
-            if failure := self._runner.run(
-                "restore_files", self._commands("restore_files", leader)
-            ):
-                return failure
-            self._system.disks.start(self._containers)
-            if not (commands := self._commands("restore", leader)):
-                return ""
-            self._await_servers()
-            if not self._settings.restore_files:
-                inspect_empty()
-            return self._runner.run("restore", commands)
+        scope, revival = self._scope, self._revival
+        with self._explaining():
+            with revival.without_application() as writer:
+                if failure := self._run_restore(leader, witness):
+                    return failure
+                revival.await_stores()
+                others = [name for name in scope.victims if name not in scope.stores]
+                file_count = self._folders.count_new_files(others)
+                witness.inspect_restored(writer=writer, file_count=file_count)
+            revival.start_application()
+        return ""
 
-    @contextmanager
-    def _without_application(self) -> Iterator[None]:
-        """An operator would stop it, too, since it would write to a half restored store."""
-        services = self._services
-        with ExitStack() as stack:
-            for name in services.names:
-                is_caller = service_of(name) in services.description.callers
-                if is_caller and name not in self._involved and services.running(name):
-                    services.pause(name)
-                    stack.callback(services.unpause, name)
-            yield
+    def _run_restore(self, leader: str, witness: RestoreWitness) -> str:
+        scope = self._scope
+        if failure := self._runner.run("restore_files", scope.commands("restore_files", leader)):
+            return failure
+        empty = [self._host.node_of(name) for name in scope.stores if self._is_empty(name)]
+        self._revival.start_stores()
+        if not (commands := scope.commands("restore", leader)):
+            return ""
+        self._revival.await_stores()
+        witness.inspect_empty(empty)
+        return self._runner.run("restore", commands)
 
-    def _await_servers(self) -> None:
-        answered_at = float("inf")
+    def _is_empty(self, store: str) -> bool:
+        """For a single store, `restore_files` may have put a file where its first start looks."""
+        if self.is_whole:
+            return not self._folders.count_new_files([store])
+        return not self._scope.settings.restore_files
 
-        def is_settled() -> bool:
-            nonlocal answered_at
-            if not any(map(self._system.health.failure_of, self._containers)):
-                return True
-            answered_at = min(answered_at, LIVE.now()) if self._store.answers() else float("inf")
-            return LIVE.now() > answered_at + UNCHANGED_S
+    def await_application(self) -> bool:
+        """See Drill."""
+        with self._explaining():
+            return not self._revival.await_application()
 
-        timeout_s = self._services.start_timeout_s
-        with waiting_for("the new servers to start", timeout_s):
-            LIVE.wait_until(is_settled, timeout_s, every_s=START_POLL_S)
+    def restart(self) -> None:
+        """See Drill."""
+        with self._explaining():
+            self._revival.restart()
+
+    def check_servers(self) -> list[Problem]:
+        """See Drill."""
+        return self._revival.check_servers()
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """See Drill."""
+        return self._revival.find_obstacle()

@@ -1,9 +1,11 @@
-"""Which volumes of a copy have a store's data, and which its backups."""
+"""Which volumes of a copy have the data, and which its backups."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from straybit.chaos.faults.disk_outage import format_size
@@ -20,67 +22,110 @@ ROOM_BYTES = 16_384
 BLOCK_BYTES = 4096
 
 
+@dataclass
+class ContainerMounts:
+    """`paths` has the volume at each mount point, followed by any `subpath`."""
+
+    paths: dict[str, PurePosixPath] = field(default_factory=dict)
+    writable: set[str] = field(default_factory=set)
+    """These mount points also include those of single files."""
+
+
 class _Folder(NamedTuple):
-    path: str
-    volume: str
-    below: str
-    """The rest of the path, from the mount point."""
+    name: str
+    """As the description has it."""
+    mount: PurePosixPath
+    path: PurePosixPath
 
 
 class StoreFolders:
-    """`paths` are folders, whose volumes outlast a disaster.
+    """`mounts` are by container, and `names` are the folders that outlast a disaster.
 
-    `volumes` has those of each container, by their mount points.
-    `data_points` has the mount points at which each node may keep data.
     Methods raise VolumeRefusedError and EngineError.
     """
 
     agent: AgentProcess
 
-    def __init__(
-        self,
-        volumes: Mapping[str, Mapping[str, str]],
-        data_points: Mapping[str, Collection[str]],
-        paths: Sequence[str],
-    ) -> None:
-        self._volumes = dict(volumes)
-        located = [self._locate(path) for path in paths]
+    def __init__(self, mounts: Mapping[str, ContainerMounts], names: Sequence[str]) -> None:
+        self._mounts = dict(mounts)
+        located = [self._locate(name) for name in names]
         self._backups = located[0][0] if located else None
-        self._kept = {folder.volume for folders in located for folder in folders}
-        self._data = {name: self._data_of(name, points) for name, points in data_points.items()}
+        self._kept = [folder for folders in located for folder in folders]
+        self._data: dict[str, dict[str, PurePosixPath]] = {}
 
     @property
     def volumes(self) -> set[str]:
         """All that the `agent` needs."""
-        return {volume for volumes in self._volumes.values() for volume in volumes.values()}
+        return {path.parts[0] for path in self._all_paths}
 
-    def _locate(self, path: str) -> list[_Folder]:
+    @property
+    def _all_paths(self) -> list[PurePosixPath]:
+        return [path for mounts in self._mounts.values() for path in mounts.paths.values()]
+
+    def _locate(self, name: str) -> list[_Folder]:
         folders = []
-        for volumes in reversed(self._volumes.values()):  # the services of the commands first
-            if point := point_around(path, volumes):
-                folders.append(_Folder(path, volumes[point], path.removeprefix(point)))
+        for mounts in reversed(self._mounts.values()):  # the services of the commands first
+            if point := point_around(name, mounts.paths):
+                mount = mounts.paths[point]
+                folders.append(_Folder(name, mount, mount / PurePosixPath(name).relative_to(point)))
         if not folders:
             raise VolumeRefusedError(
-                f"its `folder` {path} is in no volume or bind mount of {', '.join(self._volumes)} "
+                f"its `folder` {name} is in no volume or bind mount of {', '.join(self._mounts)} "
                 "that a service can write to, so the backup would be lost with its container"
             )
         return folders
 
-    def _data_of(self, name: str, points: Collection[str]) -> dict[str, str]:
-        data = {
-            point: volume
-            for point, volume in self._volumes[name].items()
-            if point in points and volume not in self._kept
-        }
-        if not data:
-            raise VolumeRefusedError(
-                f"{name} has no volume for its data, apart from any with the backups. "
-                "A disaster would take both, so give each a volume of its own"
-            )
-        return data
+    def doom_store(self, data_points: Mapping[str, Collection[str]]) -> None:
+        """Choose the mounts at which each node may keep data. Those with a `folder` survive."""
+        kept = {folder.mount for folder in self._kept}
+        for name, points in data_points.items():
+            paths = self._mounts[name].paths.items()
+            self._data[name] = {
+                point: path for point, path in paths if point in points and path not in kept
+            }
+            if not self._data[name]:
+                raise VolumeRefusedError(
+                    f"{name} has no volume for its data, apart from any with the backups. "
+                    "A disaster would take both, so give each a volume of its own"
+                )
 
-    def _measure(self, path: str) -> FolderUsage:
-        return self.agent.ask(protocol.MeasureFolder(path), FolderUsage)
+    def doom_all(self, names: Collection[str]) -> list[str]:
+        """Choose all that these can write to. Return those that only have a `folder`."""
+        keepers = []
+        for name in names:
+            mounts = self._mounts[name]
+            writable = {
+                point: one for point, one in mounts.paths.items() if point in mounts.writable
+            }
+            self._data[name] = {
+                point: path
+                for point, path in writable.items()
+                if not any(path.is_relative_to(folder.path) for folder in self._kept)
+            }
+            if writable and not self._data[name]:
+                keepers.append(name)
+        return keepers
+
+    def find_kept(self, name: str) -> list[str]:
+        """Return the paths in a container at which it has a `folder`, or a part of one."""
+        places = []
+        for point, path in self._mounts[name].paths.items():
+            for folder in self._kept:
+                if folder.path.is_relative_to(path):
+                    places.append(str(point / folder.path.relative_to(path)))
+                elif path.is_relative_to(folder.path):
+                    places.append(point)
+        return places
+
+    def find_single_files(self, name: str) -> list[str]:
+        """Return the writable mounts of a container that cannot be emptied."""
+        mounts = self._mounts[name]
+        paths = self._data[name].items()
+        in_volumes = [point for point, path in paths if self._measure(path).is_file]
+        return sorted(mounts.writable.difference(mounts.paths).union(in_volumes))
+
+    def _measure(self, path: PurePosixPath | str) -> FolderUsage:
+        return self.agent.ask(protocol.MeasureFolder(str(path)), FolderUsage)
 
     # -- the backups -------------------------------------------------------------------------------
 
@@ -88,12 +133,12 @@ class StoreFolders:
     def of_backups(self) -> str:
         """The volume to which the backup goes."""
         assert self._backups is not None, "the description has a `folder`"
-        return self._backups.volume
+        return self._backups.mount.parts[0]
 
     @property
     def _path_of_backups(self) -> str:
         assert self._backups is not None, "the description has a `folder`"
-        return self._backups.volume + self._backups.below
+        return str(self._backups.path)
 
     def remove_backups(self) -> None:
         """Empty their folder."""
@@ -109,7 +154,7 @@ class StoreFolders:
             return None
         usage = self._measure(self._path_of_backups)
         old_files = usage.files - usage.new_files
-        return FolderChange(path=self._backups.path, old_files=old_files, new_files=usage.new_files)
+        return FolderChange(path=self._backups.name, old_files=old_files, new_files=usage.new_files)
 
     @contextmanager
     def filled(self, private: PrivateDisks) -> Iterator[Callable[[], bool]]:
@@ -124,25 +169,32 @@ class StoreFolders:
     def describe_survivors(self, pattern: str) -> str:
         """Return a line if a node has the workload's data, but only where it would outlast."""
 
-        def has_data(volume: str) -> bool:
-            request = protocol.SearchVolume(volume, pattern)
-            return self.agent.ask(request, bool)
+        def has_data(path: PurePosixPath) -> bool:
+            return self.agent.ask(protocol.SearchVolume(str(path), pattern), bool)
 
-        if any(has_data(volume) for data in self._data.values() for volume in data.values()):
+        if any(has_data(path) for data in self._data.values() for path in data.values()):
             return ""
         for name, data in self._data.items():
-            for point, volume in self._volumes[name].items():
-                if point not in data and has_data(volume):
+            for point, path in self._mounts[name].paths.items():
+                if point not in data and has_data(path):
                     return f"{name} keeps its data in {point}, which was spared"
         return ""
 
     def erase_data(self) -> dict[str, str]:
-        """Return what each node has lost, for those that had any file."""
+        """Return what each container has lost, for those that had any file."""
+        paths = {path for data in self._data.values() for path in data.values()}
+        sizes = {path: self._measure(path).size for path in paths}
+        kept = tuple(str(folder.path) for folder in self._kept)
+        for path in paths:
+            self.agent.do(protocol.EmptyFolder(str(path), kept, tuple(map(str, self._all_paths))))
+        lost = {path: size - self._measure(path).size for path, size in sizes.items()}
         losses = {}
         for name, data in self._data.items():
-            usages = [self._measure(volume) for volume in data.values()]
-            if size := sum(usage.size for usage in usages):
+            if size := sum(lost[path] for path in data.values()):
                 losses[name] = f"{format_size(size)} in {' and '.join(data)}"
-        for volume in {volume for data in self._data.values() for volume in data.values()}:
-            self.agent.do(protocol.EmptyFolder(volume))
         return losses
+
+    def count_new_files(self, names: Collection[str]) -> int:
+        """Count those in the emptied mounts of some containers, since the last `mark`."""
+        paths = {path for name in names for path in self._data[name].values()}
+        return sum(self._measure(path).new_files for path in paths)

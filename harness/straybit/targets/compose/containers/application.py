@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from copy import copy
 from pathlib import Path
@@ -201,19 +201,19 @@ class Application(ContainerGroup):
             return self._read_model()
         except EngineError as error:
             # For `${KEY:?}`, compose would only ask for a value.
-            others = set(dollars.VARIABLES).difference(error.reason.split())
+            missing = error.reason.split()
             with suppress(EngineError):
-                self._refuse_single_dollars(lambda: others)
+                self._refuse_single_dollars(lambda names: set(names).difference(missing))
             raise
 
-    def _refuse_single_dollars(self, find_values: Callable[[], Collection[str]]) -> None:
+    def _refuse_single_dollars(self, find_values: dollars.FindValues) -> None:
         source = dollars.read_source(self._reader())
         dollars.refuse_single_dollars(source, self._files_read, find_values)
 
-    def _find_variables_with_values(self) -> list[str]:
+    def _find_variables_with_values(self, names: Collection[str]) -> list[str]:
         """Compose looks for its default files only as long as none is named."""
         defaults = [] if self._options else [f"--file={file}" for file in self._files_read]
-        return dollars.find_variables_with_values(self._reader(*defaults))
+        return dollars.find_variables_with_values(self._reader(*defaults), names)
 
     def _read_running_model(self, running: Collection[str]) -> Model:
         """Return a model with an entry for each running service, even if the files have none."""

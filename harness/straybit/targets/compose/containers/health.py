@@ -87,7 +87,7 @@ class ContainerHealth:
         ask_driver = self._driver_of(name)
         if ask_driver and services.is_down_on_purpose(name):
             return Problem.down(name, "is not running")  # a paused one would let it time out
-        if not (reason := ask_driver() if ask_driver else self._run(name)):
+        if not (reason := ask_driver() if ask_driver else self._try(name, self._command_of(name))):
             return None
         if services.is_visitor(name):
             return Problem(ProblemKind.UNHEALTHY, reason, output=reason)
@@ -96,25 +96,38 @@ class ContainerHealth:
         output = "" if ask_driver else reason
         return Problem(ProblemKind.UNHEALTHY, f"{name} is unhealthy: {reason}", name, output=output)
 
+    def own_failure_of(self, name: str) -> Problem | None:
+        """Like `failure_of`, for its `healthcheck`, even if something else takes its place."""
+        if reason := self._try(name, self._healthcheck_of(name)):
+            return Problem(ProblemKind.UNHEALTHY, f"{name} is unhealthy: {reason}", name)
+        return None
+
     def describe_failure(self, name: str) -> str:
         """Return the sentence of `failure_of`, or an empty string."""
         return str(self.failure_of(name) or "")
 
-    def _run(self, name: str) -> str:
+    def _try(self, name: str, command: UserCommand | None) -> str:
         try:
-            if command := self._command_of(name):
+            if command is not None:
                 self._services.run(name, command)
         except BackendError as error:
             return str(error)
         return ""
 
     def _command_of(self, name: str) -> UserCommand | None:
-        services = self._services
-        config = services.details[name].config if name in services.names else Config()
-        timeout_s = config.healthcheck.timeout_ns / 1e9 or HEALTH_TIMEOUT_S
-        if script := services.description.healthy.get(service_of(name)):
+        if script := self._services.description.healthy.get(service_of(name)):
             # A short `timeout` was chosen for another command, which may do much less.
+            timeout_s = _timeout_of(self._config_of(name))
             return UserCommand("healthy", script, max(timeout_s, HEALTH_TIMEOUT_S))
+        return self._healthcheck_of(name)
+
+    def _config_of(self, name: str) -> Config:
+        services = self._services
+        return services.details[name].config if name in services.names else Config()
+
+    def _healthcheck_of(self, name: str) -> UserCommand | None:
+        config = self._config_of(name)
+        timeout_s = _timeout_of(config)
         match config.healthcheck.test:
             case ["CMD", *words]:
                 return UserCommand("healthcheck", words, timeout_s)
@@ -122,3 +135,7 @@ class ContainerHealth:
                 shell = config.shell or ("/bin/sh", "-c")
                 return UserCommand("healthcheck", [*shell, line], timeout_s)
         return None
+
+
+def _timeout_of(config: Config) -> float:
+    return config.healthcheck.timeout_ns / 1e9 or HEALTH_TIMEOUT_S

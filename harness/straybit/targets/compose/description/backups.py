@@ -10,22 +10,26 @@ from straybit.targets.compose.description.errors import DescriptionError, dotted
 from straybit_faults.names import suggest_alternatives
 
 EXAMPLE = "{db: {folder: /backups, backup: COMMAND, restore: COMMAND}}"
+EVERYTHING = "everything"
+"""The name of the entry for the whole application, unless a service or a group has it."""
 
 Commands = str | dict[str, str]
 """One for the store's leader, or one for each of some services and groups, in their order."""
 
 
 class BackupSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The commands that back up one store, and restore it. Their services may have a profile.
+    """The commands that back up some data, and restore it. Their services may have a profile.
 
     `restore_files` runs while the nodes are stopped, and `restore` once they have started.
-    `folder` has the places of the backups and of any archive, whose volumes outlast a disaster.
+    `folder` has the places of the backups and of any archive, which outlast a disaster.
+    The commands of the services in `keep_entrypoint` are arguments for their entry points.
     """
 
     backup: Commands = ""
     restore: Commands = ""
     restore_files: Commands = ""
     folder: str | tuple[str, ...] = ()
+    keep_entrypoint: tuple[str, ...] = ()
 
     def __repr__(self) -> str:
         return f"BackupSettings(folder={self.folder})"  # a traceback must show no password
@@ -71,8 +75,10 @@ def find_mistakes(
 
 
 def _find_problems(name: str, settings: BackupSettings, names: list[str]) -> Iterator[str]:
-    if name not in names:
-        suggestion = suggest_alternatives(name, names, "there are")
+    if name == EVERYTHING and name not in names:
+        yield from _find_problems_of_whole(settings)
+    elif name not in names:
+        suggestion = suggest_alternatives(name, [*names, EVERYTHING], "there are")
         yield f": there is no store, group or service {shown(name)!r}; {suggestion}"
     commands = settings.commands(name, {})
     if not commands["backup"]:
@@ -82,5 +88,16 @@ def _find_problems(name: str, settings: BackupSettings, names: list[str]) -> Ite
             " needs `restore`, which loads a backup into a new, empty server, "
             "or `restore_files`, which fills the volume of a stopped one."
         )
+    for service in settings.keep_entrypoint:
+        if not any(service in by_service for by_service in commands.values()):
+            yield f".keep_entrypoint has {shown(service)!r}, for which there is no command."
     if not all(path.startswith("/") and ".." not in path.split("/") for path in settings.folders):
         yield ".folder needs the whole path of a folder in a container, such as /backups."
+
+
+def _find_problems_of_whole(settings: BackupSettings) -> Iterator[str]:
+    if not settings.folders:
+        yield " needs the `folder` of the backups, since the disaster takes all others."
+    for key, commands in settings.commands("", {}).items():
+        if "" in commands:
+            yield f".{key} must say where its command runs, as in {{SERVICE: COMMAND}}."

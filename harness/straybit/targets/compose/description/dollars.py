@@ -3,6 +3,7 @@
 Compose turns `rm -rf /data/$KEY` into `rm -rf /data/`, and its model shows no trace of that.
 So these functions ask compose for the description as it was written, with anchors resolved
 and comments removed. A user's own variable of such a name is allowed where it cannot be that slip.
+The commands of `backups` delete files, so there any variable without a value is refused.
 """
 
 from __future__ import annotations
@@ -30,8 +31,11 @@ _VARIABLE = rf"\{{?({'|'.join(VARIABLES)})\b"
 # `$$` comes first, so that dollar signs pair up from the left, as in compose.
 _SINGLE_DOLLAR = re.compile(rf"\$\$|\${_VARIABLE}", re.ASCII)
 _DOUBLE_DOLLAR = re.compile(rf"\$\$(?:{_VARIABLE})?", re.ASCII)
+_WITHOUT_DEFAULT = re.compile(r"\$\$|\$(?:([a-z_]\w*)|\{([a-z_]\w*)\})", re.ASCII | re.IGNORECASE)
 _PROBE_KEY = f"{KEY}-variables"
 _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
+
+FindValues = Callable[[Collection[str]], Collection[str]]
 
 
 @dataclass(frozen=True)
@@ -72,17 +76,21 @@ def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> lis
         names = dict.fromkeys(filter(None, _SINGLE_DOLLAR.findall(command)))
         if variables := tuple(name for name in names if name not in own):
             mistakes.append(SingleDollar(key, owner, variables))
+    for key, owner, command in _backup_commands_in(source):
+        names = dict.fromkeys(filter(None, map("".join, _WITHOUT_DEFAULT.findall(command))))
+        if variables := tuple(name for name in names if name not in with_values):
+            mistakes.append(SingleDollar(key, owner, variables))
     return mistakes
 
 
-def find_variables_with_values(ask: FileReader) -> list[str]:
-    """Return those of `VARIABLES` that compose replaces with something. `ask` must name files."""
-    probe = {_PROBE_KEY: {name: f"${{{name}:+yes}}" for name in VARIABLES}}
+def find_variables_with_values(ask: FileReader, names: Collection[str]) -> list[str]:
+    """Return the variables that compose replaces with something. `ask` must name files."""
+    probe = {_PROBE_KEY: {name: f"${{{name}:+yes}}" for name in names}}
     with TemporaryFile() as file, suppress(EngineError):
         file.write(json.dumps(probe).encode())
         file.seek(0)
         model = json.loads(ask("--file=-", "config", "--format=json", stdin=file))
-        return [name for name in VARIABLES if model.get(_PROBE_KEY, {}).get(name)]
+        return [name for name in names if model.get(_PROBE_KEY, {}).get(name)]
     return []
 
 
@@ -99,6 +107,17 @@ def _commands_in(source: Model) -> Iterator[tuple[str, str, str]]:
                 yield key, owner, command
 
 
+def _backup_commands_in(source: Model) -> Iterator[tuple[str, str, str]]:
+    description = source.get(KEY)
+    backups = description.get("backups") if isinstance(description, dict) else None
+    for name, entry in backups.items() if isinstance(backups, dict) else ():
+        for key in ("backup", "restore_files", "restore") if isinstance(entry, dict) else ():
+            value = entry.get(key)
+            for command in value.values() if isinstance(value, dict) else [value]:
+                if isinstance(command, str):
+                    yield key, f"backups.{name}", command
+
+
 def read_source(ask: FileReader, *flags: str) -> Model:
     """Return a model in which `VARIABLES` have not been replaced. Raises EngineError."""
     words = ["config", *flags, "--format=json"]
@@ -113,14 +132,13 @@ def read_source(ask: FileReader, *flags: str) -> Model:
     return source
 
 
-def refuse_single_dollars(
-    source: Model, files: Sequence[Path], find_values: Callable[[], Collection[str]]
-) -> None:
+def refuse_single_dollars(source: Model, files: Sequence[Path], find_values: FindValues) -> None:
     """Raise TargetError for the mistakes in `source`, which compose has merged from `files`.
 
-    `find_values` returns the variables that have a value, and is only called if that matters.
+    `find_values` returns which variables have a value, and is only called if that matters.
     """
-    with_values = find_values() if find_single_dollars(source) else ()
+    doubtful = {name for mistake in find_single_dollars(source) for name in mistake.variables}
+    with_values = find_values(doubtful) if doubtful else ()
     mistakes = find_single_dollars(source, with_values)
     origins: dict[SingleDollar, list[Path]] = {}
     if mistakes and len(files) > 1:

@@ -11,19 +11,29 @@ import msgspec
 
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.stores.catalog import driver_for
-from straybit.stores.facts import BackupFacts, KnownStore
+from straybit.stores.facts import KnownStore
 from straybit.stores.own_data.contents import DatasetReader
 from straybit.stores.own_data.weakest import as_drafted, copy_weakest, without_auto
+from straybit.targets.compose.description.backups import EVERYTHING
 from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
 from straybit.targets.compose.description.description import FOR_KEY, KEY, S3Settings
+from straybit.targets.compose.drafting.backup_draft import backup_lines
 from straybit.targets.compose.drafting.caller_draft import CallerDraft
 from straybit.targets.compose.drafting.seen import (
+    UNTRIED_BACKUP,
     SeenApplication,
     SeenCluster,
+    SuggestedBackup,
     TriedCommand,
     TriedStore,
 )
-from straybit.targets.compose.drafting.yaml_text import comment, scalar, sequence
+from straybit.targets.compose.drafting.yaml_text import (
+    comment,
+    escaped_lines,
+    scalar,
+    script_lines,
+    sequence,
+)
 
 UNKNOWN_GROUP = "peers"
 MIXED_COMMANDS = ("put", "get", "delete")
@@ -61,11 +71,6 @@ _FILES_PURPOSE = (
     "Their files and SQLite must survive each trial, and so must the rows that they do not delete "
     "themselves. To leave a folder out: {exempt: [/app/cache]}"
 )
-_BACKUPS_PURPOSE = (
-    "To test that your backup restores, remove the `#` below, put in your own commands, and mount "
-    "a volume at `folder`. These are the usual commands, which straybit has not tried."
-)
-_UNKNOWN_BACKUP = BackupFacts(backup=BLANK_COMMAND, restore=BLANK_COMMAND)
 _DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
 """The commands whose work a driver does."""
 
@@ -193,20 +198,23 @@ class DescriptionDraft:
         names = [name for name, members in self.groups.items() if wanted.issubset(members)]
         return min(names, key=lambda name: len(self.groups[name]), default=None)
 
-    def without_backups(self) -> dict[str, KnownStore]:
+    def without_backups(self) -> dict[str, SuggestedBackup]:
         """Return the stores of keys that have no entry in `backups`, by the name for one."""
         seen = self._seen
         stores = {name: store.settings for name, store in self._stores.items()}
         stores.update(seen.description.stores)
         members = {name: settings.nodes for name, settings in stores.items()} | self.groups
         covered = {service for name in seen.backed_up for service in members.get(name, [name])}
+        if EVERYTHING in covered - set(seen.services):
+            return {}
+        suggestions = {one.settings.nodes[0]: one.backup for one in seen.stores}
         lacking = {}
         for name, settings in stores.items():
             cluster = next((one for one in seen.known if settings.nodes[0] in one.services), None)
             if cluster is None or cluster.store is None or seen.is_coordinator(cluster):
                 continue
             if Kind.PUT in driver_for(settings.kind).kinds and covered.isdisjoint(settings.nodes):
-                lacking[name] = cluster.store
+                lacking[name] = suggestions.get(settings.nodes[0], UNTRIED_BACKUP)
         return lacking
 
     def blanks(self) -> Iterator[str]:
@@ -348,29 +356,11 @@ class DescriptionDraft:
             yield "only_checks: true"
 
     def _backup_lines(self) -> Iterator[str]:
-        """Yield only comments: a user's script may prune old backups, so `init` runs none."""
-        if not (stores := self.without_backups()):
-            return
-        yield from comment(_BACKUPS_PURPOSE)
-        nodes = {service for cluster in self._seen.known for service in cluster.services}
-        if jobs := [scalar(name) for name in self._seen.backup_jobs if name not in nodes]:
-            yield from comment(
-                f"Your backup job may be {' or '.join(jobs)}. "
-                f"To run a command there, write backup: {{{jobs[0]}: {BLANK_COMMAND}}}"
-            )
-        yield "# backups:"
-        for name, store in stores.items():
-            facts = store.backup or _UNKNOWN_BACKUP
-            scripts = {
-                "backup": facts.backup,
-                "restore_files": facts.restore_files,
-                "restore": facts.restore,
-            }
-            yield f"#   {scalar(name)}:"
-            yield "#     folder: /backups"
-            for key, script in scripts.items():
-                if script:
-                    yield from (f"#   {line}" for line in _script_lines(key, script))
+        seen = self._seen
+        nodes = {service for cluster in seen.known for service in cluster.services}
+        jobs = [name for name in seen.backup_jobs if name not in nodes]
+        has_files = any(place.service not in nodes for place in seen.data_places)
+        return backup_lines(self.without_backups(), jobs=jobs, has_files=has_files)
 
     def _copy_lines(self) -> Iterator[str]:
         if self._seen.description.copy:
@@ -452,10 +442,10 @@ def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
     for name, entry in entries.items():
         if entry.command.error:
             yield from comment(entry.command.error, indent="  ")
-            yield from (f"  #   {line}" for line in _escaped_lines(entry.command.text))
+            yield from (f"  #   {line}" for line in escaped_lines(entry.command.text))
             yield f"  {scalar(name)}: {BLANK_COMMAND}"
         else:
-            yield from _script_lines(name, entry.command.text)
+            yield from script_lines(name, entry.command.text)
 
 
 def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
@@ -463,13 +453,4 @@ def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
     yield from comment(f"Optional, and left out: {_UNKNOWN.command.error}")
     yield f"# {key}:"
     for name in entries:
-        yield from (f"# {line}" for line in _script_lines(name, BLANK_COMMAND))
-
-
-def _script_lines(name: str, script: str) -> Iterator[str]:
-    yield f"  {scalar(name)}: |-"
-    yield from (f"    {line}" for line in _escaped_lines(script))
-
-
-def _escaped_lines(script: str) -> list[str]:
-    return script.replace("$", "$$").splitlines()
+        yield from (f"# {line}" for line in script_lines(name, BLANK_COMMAND))

@@ -26,6 +26,7 @@ from straybit.targets.compose.containers.configs import find_configs
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.drafting.backup_tryout import suggest_backup
 from straybit.targets.compose.drafting.listeners import ports_to_try
 from straybit.targets.compose.drafting.neighbours import Neighbours
 from straybit.targets.compose.drafting.proxy_tryout import ProxyTryout
@@ -104,6 +105,7 @@ class DriverTryout:
             has_leader=has_leader,
             candidates=driven.count_candidates(),
             why_no_copy_test=driven.why_no_copy_test(),
+            backup=suggest_backup(driven, self._services),
         )
 
     def try_proxies(self, tried: TriedStore, neighbours: Neighbours) -> TriedStore:

@@ -36,6 +36,21 @@ class TriedEndpoint:
     error: str = ""
 
 
+@dataclass(frozen=True, kw_only=True)
+class SuggestedBackup:
+    """The keys of an entry in `backups`, or why there are none."""
+
+    backup: str = ""
+    restore_files: str | Mapping[str, str] = ""
+    restore: str = ""
+    user: str = ""
+    """Who runs them, unless that is root."""
+    why_none: str = ""
+
+
+UNTRIED_BACKUP = SuggestedBackup(why_none="straybit has not reached it with a driver")
+
+
 @dataclass(frozen=True)
 class TriedStore:
     """The settings of a driver, and why they do not work. `is_rejected` blames the login."""
@@ -53,6 +68,7 @@ class TriedStore:
     is_forming: bool = False
     """Whether a server has answered that its cluster is not ready."""
     survey: StoreSurvey | None = None
+    backup: SuggestedBackup = UNTRIED_BACKUP
     fronts: Sequence[str] = ()
     """The other services that speak its protocol."""
     unused_proxies: Sequence[str] = ()

@@ -29,3 +29,14 @@ def comment(text: str, *, indent: str = "") -> Iterator[str]:
     printable = "".join(char if char.isprintable() else " " for char in text)
     for line in textwrap.wrap(printable, COMMENT_WIDTH):
         yield f"{indent}# {line}"
+
+
+def script_lines(name: str, script: str) -> Iterator[str]:
+    """Yield an indented key, with a script as its value."""
+    yield f"  {scalar(name)}: |-"
+    yield from (f"    {line}" for line in escaped_lines(script))
+
+
+def escaped_lines(script: str) -> list[str]:
+    """Return its lines as a compose file has them."""
+    return script.replace("$", "$$").splitlines()

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
 
-from straybit.chaos.checkers.data.own import OwnDataFindings
+from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.checkers.restores import Restore
+from straybit.chaos.checkers.data.restore import RestoreFindings
+from straybit.chaos.checkers.own_data import DatasetHarm
+from straybit.chaos.checkers.restores import Restore, find_restores
 from straybit.chaos.durations import format_duration
+from straybit.chaos.history.backup import BackupRecord
+from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
 from straybit.stores.facts import BackupFacts
+from straybit.targets.compose.evidence.own_data_advice import explain_places, suggest_exemption
 
 _OWN_TOOL = "use the store's own tool, in a way that takes one snapshot of all data."
 _FAIL_LOUDLY = (
@@ -19,46 +25,127 @@ _FAIL_LOUDLY = (
 )
 
 
+_Cause = tuple[str, str]
+"""A sentence, and its remedy."""
+_FindFacts = Callable[[Sequence[str]], BackupFacts | None]
+"""Returns those of the software on some nodes."""
+
+
 def explain_restore(
-    restore: Restore, history: TrialHistory, risks: Sequence[Risk], facts: BackupFacts | None
+    history: TrialHistory, risks: Sequence[Risk], find_facts: _FindFacts
 ) -> Iterator[str]:
-    """Yield the cause of these risks, and its remedy."""
-    if set(risks) == {Risk.LATE_RECOVERY}:
+    """Yield the causes of these risks, and their remedies."""
+    if not set(risks) - {Risk.LATE_RECOVERY}:
         return
-    cause, remedy = next(_diagnose(restore, history, facts))
-    yield cause
-    yield f"To prevent it: {remedy}"
+    restores = find_restores(history)
+    backup = history.backup or restores[0].backup
+    own_harms = [harm for harm in OwnDataFindings(history).proven if harm.risk in risks]
+    causes = _diagnose_backup(history, backup, find_facts)
+    if cause := next(causes, None):
+        yield from _explain(cause)
+    elif own_harms:
+        yield from _explain_omissions(history, backup, own_harms)
+    else:
+        yield from _explain(_guess(restores, find_facts))
 
 
-def _diagnose(
-    restore: Restore, history: TrialHistory, facts: BackupFacts | None
-) -> Iterator[tuple[str, str]]:
-    """Yield causes with their remedies, the one with the best evidence first."""
-    backup = restore.backup
-    snapshot = (facts and facts.mixed_moments) or _OWN_TOOL
-    if backup.interruption:
+def _explain(cause: _Cause) -> Iterator[str]:
+    yield cause[0]
+    yield f"To prevent it: {cause[1]}"
+
+
+def _snapshot_advice(restore: Restore, find_facts: _FindFacts) -> str:
+    facts = find_facts(restore.log.layout.writers)
+    return (facts and facts.mixed_moments) or _OWN_TOOL
+
+
+def _diagnose_backup(
+    history: TrialHistory, backup: BackupRecord, find_facts: _FindFacts
+) -> Iterator[_Cause]:
+    """Yield what is wrong with the backup as a whole, the one with the best evidence first."""
+    restores = find_restores(history)
+    stores = [one for one in restores if not one.log.layout.is_application]
+    has_any_write = any(restore.log.restored for restore in restores)
+    is_complete = has_any_write and not any(one.holes or _is_old(one) for one in stores)
+    has_only_own_data = not (has_any_write or RestoreFindings(history).harm) and any(
+        change.kept for check in history.own_data for change in check.changes
+    )
+    if backup.interruption and not (is_complete or has_only_own_data):
         cause = f"the backup reported a success, although {backup.interruption}."
         yield f"Likely cause: {cause}", _FAIL_LOUDLY
-    if restore.holes:
-        yield "Likely cause: the backup read parts of the data at different times.", snapshot
-    if restore.log.restored and restore.age_s:
-        yield _diagnose_age(restore, facts)
-    if restore.has_left_out_all and backup.folder and not backup.folder.new_files:
+    for restore in stores:
+        if restore.holes:
+            cause = "the backup read parts of the data at different times."
+            yield f"Likely cause: {cause}", _snapshot_advice(restore, find_facts)
+        if _is_old(restore):
+            yield _diagnose_age(restore, find_facts(restore.log.layout.writers))
+    if not has_any_write and backup.folder and not backup.folder.new_files:
         yield "Likely cause: the backup failed, and did not say so.", _FAIL_LOUDLY
-    if restore.has_left_out_all or OwnDataFindings(history).harm:
+
+
+def _is_old(restore: Restore) -> bool:
+    return bool(restore.log.restored and restore.age_s)
+
+
+def _explain_omissions(
+    history: TrialHistory, backup: BackupRecord, harms: Sequence[DatasetHarm]
+) -> Iterator[str]:
+    for check in history.own_data:
+        if not (own := [harm for harm in harms if harm.store == check.store]):
+            continue
+        yield from explain_places(own, check)
+        if in_volumes := [harm for harm in own if not harm.place]:
+            yield from _explain(_diagnose_omission(check, in_volumes))
+        yield from suggest_exemption(own, check)
+    if backup.interruption:
         yield (
-            "Possible cause: the backup leaves that data out, or a command failed unnoticed.",
-            f"back up all of it, or list what may be lost in `exempt`. Also {_FAIL_LOUDLY}",
+            f"This backup reported a success, although {backup.interruption}. "
+            f"If the test without an interruption passes, {_FAIL_LOUDLY}"
         )
-    if not restore.was_read:
-        yield "Possible cause: the backup has files of different times, or lacks some.", snapshot
-    yield (
+
+
+def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> _Cause:
+    if any(change.damage for change in check.changes):
+        return (
+            "Likely cause: the backup has copied a database of SQLite while it was written.",
+            "take it with `sqlite3 FILE '.backup COPY'`, or with `VACUUM INTO`.",
+        )
+    proven = [one for one in check.files.folders if one.evidence] if check.files else []
+    if proven and all(folder.is_recent for folder in proven):
+        return (
+            f"Likely cause: the backup has newer rows than its copy of {proven[0].folder}.",
+            "back up the database first, and the files after it.",
+        )
+    by_kind = defaultdict(list)
+    for harm in harms:
+        by_kind[harm.dataset.kind].append(harm.dataset)
+    names = ", ".join(map(name_datasets, by_kind.values()))
+    where = f" in {check.service}" if check.service else ""
+    return (
+        f"Likely cause: the backup leaves out all or part of {names}{where}, "
+        "or the restore fails to load that.",
+        "back up all of it, and let the restore stop at its first error.",
+    )
+
+
+def _guess(restores: Sequence[Restore], find_facts: _FindFacts) -> _Cause:
+    for restore in restores:
+        is_application = restore.log.layout.is_application
+        if restore.has_left_out_all or (is_application and restore.age_s):
+            return (
+                "Possible cause: the backup leaves that data out, or a command failed unnoticed.",
+                f"back up all of it. Also {_FAIL_LOUDLY}",
+            )
+        if not (restore.was_read or is_application):
+            cause = "Possible cause: the backup has files of different times, or lacks some."
+            return cause, _snapshot_advice(restore, find_facts)
+    return (
         "Possible cause: the restore leaves out a node, or its place in the cluster.",
         "let the commands restore every node, and connect it to the others.",
     )
 
 
-def _diagnose_age(restore: Restore, facts: BackupFacts | None) -> tuple[str, str]:
+def _diagnose_age(restore: Restore, facts: BackupFacts | None) -> _Cause:
     """A lag varies a little, and was measured just before the backup."""
     age = f"the backup lacks the last {format_duration(restore.age_s)} before it began"
     lags_s = restore.backup.lags_s

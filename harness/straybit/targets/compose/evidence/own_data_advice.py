@@ -78,9 +78,14 @@ def explain_application(findings: TrialFindings, risks: Sequence[Risk]) -> Itera
     for store, harms in by_store.items():
         check = checks[store]
         yield from _explain_wipes(harms)
-        yield from _explain_places(harms, check)
-        key = "own_data" if check.service else f"stores.{store}"
-        yield from _describe_exemption(harms, key, check.service)
+        yield from explain_places(harms, check)
+        yield from suggest_exemption(harms, check)
+
+
+def suggest_exemption(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
+    """Yield the line with which the description accepts these losses of one check."""
+    key = "own_data" if check.service else f"stores.{check.store}"
+    return _describe_exemption(harms, key, check.service)
 
 
 def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
@@ -103,7 +108,8 @@ def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[str]:
         yield "To prevent it: let it create only what is missing, as migrations do."
 
 
-def _explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
+def explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
+    """Name the folders of one check that are in no volume, with the lines to add."""
     places = {_folder_of(harm.dataset): harm.place for harm in harms if harm.place}
     if not places:
         return

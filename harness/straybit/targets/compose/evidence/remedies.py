@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from types import MappingProxyType
 
 from straybit.backends.containers.containers import service_of
@@ -14,11 +15,10 @@ from straybit.chaos.checkers.dependents import find_failed_dependent
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.full_copies import is_left_behind
 from straybit.chaos.checkers.leaders import find_handovers
-from straybit.chaos.checkers.restores import find_restores
 from straybit.chaos.checkers.stores import stores_by_service
 from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import Diagnosis, TrialHistory
-from straybit.stores.facts import KnownStore
+from straybit.stores.facts import BackupFacts, KnownStore
 from straybit.stores.roles import store_in
 from straybit.targets.compose.evidence.backup_advice import explain_restore
 from straybit.targets.compose.evidence.caller_advice import explain_caller
@@ -65,7 +65,7 @@ def explain_history(
 
     `of_writes` has the lines for the stores that stand for the application.
     """
-    for lines in of_writes.values():
+    for lines in () if history.has_restore else of_writes.values():
         yield from lines
     obstacles = [period.obstacle for period in history.periods if period.obstacle]
     if obstacles and any(risk in risks for risk in _OF_RECOVERY):
@@ -77,6 +77,11 @@ def explain_history(
     for caller in dict.fromkeys(filter(None, callers.values())):
         yield from explain_caller(history, caller)
     risks = [risk for risk in risks if not callers[risk]]
+
+    if history.has_restore:
+        software = _Software(processes, groups, excluded=())
+        yield from explain_restore(history, risks, partial(_backup_facts, software))
+        return
 
     findings = TrialFindings(history)
     yield from explain_application(findings, risks)
@@ -92,12 +97,6 @@ def explain_history(
                 yield from _explain(diagnosis, _in_store(name))
             continue
         software = _Software(processes, groups, excluded=others)
-        restores = [one for one in find_restores(history) if name in ("", one.log.layout.name)]
-        for restore in restores:
-            known = next(filter(None, software.stores_of(restore.log.layout.writers)), None)
-            yield from explain_restore(restore, history, own_risks, known.backup if known else None)
-        if restores:
-            continue
         if (store := _find_suspect(findings, own_risks, software)) is None:
             continue
         hit = (period for period in history.periods if store in software.stores_of(period.services))
@@ -121,6 +120,11 @@ def explain_history(
         yield from own_data.describe_causes(store, case.where)
         yield from case.explain([risk for risk in own_risks if not own_data.explains(risk)])
         yield from own_data.describe_exemption()
+
+
+def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | None:
+    known = next(filter(None, software.stores_of(nodes)), None)
+    return known.backup if known else None
 
 
 def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Diagnosis]:

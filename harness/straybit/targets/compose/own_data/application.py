@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cached_property, partial
 
 from straybit.backends import BackendError
@@ -50,6 +50,7 @@ class ApplicationData:
         self._stores = stores
         self._histories: dict[str, FileHistory] = defaultdict(FileHistory)
         self._databases: dict[tuple[str, str], SqliteFile] = {}
+        self._spared: Mapping[str, Sequence[str]] = {}
 
     @cached_property
     def _image(self) -> str:
@@ -60,6 +61,15 @@ class ApplicationData:
         described = self._services.description.own_data
         return [name for name in self._services.names if service_of(name) in described]
 
+    @contextmanager
+    def sparing(self, paths: Mapping[str, Sequence[str]]) -> Iterator[None]:
+        """Leave these paths of each container out during the block, as if they were `exempt`."""
+        self._spared = paths
+        try:
+            yield
+        finally:
+            self._spared = {}
+
     def take_censuses(
         self, names: Sequence[str], *, with_digests: bool = False
     ) -> dict[str, Census | str]:
@@ -69,13 +79,12 @@ class ApplicationData:
 
         def take(name: str, without: Collection[str]) -> None:
             settings = services.description.own_data.get(service_of(name))
+            exempt = (*(settings.patterns if settings else ()), *self._spared.get(name, ()))
             try:
                 details = services.inspect(name)
                 storages = list_storages(services, details, without=without)
                 with reading_files(services, name, details, self._image) as reader:
-                    results[name] = reader.take_census(
-                        storages, settings.patterns if settings else (), with_digests=with_digests
-                    )
+                    results[name] = reader.take_census(storages, exempt, with_digests=with_digests)
             except BackendError as error:
                 results[name] = str(error)
 
@@ -132,9 +141,14 @@ class ApplicationData:
                     why_unread=census if isinstance(census, str) else "",
                     open_reader=partial(reading_files, services, name, image=self._image),
                     references=self,
+                    take_census=partial(self._take_census_again, name),
                 )
             )
         return watches
+
+    def _take_census_again(self, name: str) -> Census | str:
+        """It has the volumes that are shared with others, too."""
+        return self.take_censuses([name])[name]
 
     # -- who names a file --------------------------------------------------------------------------
 

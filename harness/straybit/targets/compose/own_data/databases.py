@@ -20,7 +20,7 @@ from straybit.stores.own_data.contents import UNSHARDED
 from straybit.stores.own_data.sqlite import SqliteContents, read_database
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.own_data.census import Census
-from straybit.targets.compose.own_data.files import WithoutRestore, find_discarded
+from straybit.targets.compose.own_data.files import find_discarded
 from straybit.targets.compose.own_data.reader import read_sqlite
 from straybit.targets.compose.own_data.witness import find_started
 
@@ -74,7 +74,7 @@ class SqliteFile:
         return grown - self._shrunk
 
 
-class DatabaseWatch(WithoutRestore):
+class DatabaseWatch:
     """Reads a file of a `census` at once. See `DataWatch`."""
 
     def __init__(self, file: SqliteFile, census: Census) -> None:
@@ -94,14 +94,35 @@ class DatabaseWatch(WithoutRestore):
             self._why_unread = f"it was damaged before the fault: {self._before.damage}"
         self._growing = file.growing
         self._comparisons: dict[str, Comparison] = {}
+        self._at_disaster: SqliteContents | None = None
+
+    def keep_resting(self) -> None:
+        """See `DataWatch`."""
+        try:
+            details = self._services.inspect(self._file.name)
+            self._at_disaster = self._file.read(details, self._before)
+        except (OSError, BackendError) as error:
+            self._why_unread = str(error)
+
+    def inspect_empty(self) -> int:
+        """See `DataWatch`. Only a store is started before its restore."""
+        return 0
+
+    def _start_comparisons(self) -> None:
+        self._comparisons = {}
+        for table in self._before.tables:
+            comparison = Comparison(self._file.dataset(table), self._reading(self._before, table))
+            if self._at_disaster is not None:
+                now = self._reading(self._at_disaster, table)
+                if now.lacking:
+                    continue
+                comparison.keep_resting(now)
+            self._comparisons[table] = comparison
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
         """See `DataWatch`."""
         if only is None:
-            self._comparisons = {
-                table: Comparison(self._file.dataset(table), self._reading(self._before, table))
-                for table in self._before.tables
-            }
+            self._start_comparisons()
         started: tuple[str, ...] = ()
         try:
             started = find_started(self._services, self._began)
@@ -147,7 +168,7 @@ class DatabaseWatch(WithoutRestore):
             now = self._reading(after, table)
             change = comparison.add(now, restarted=())
             change = replace(change, discarded_with=place, only_grew=table in self._growing)
-            if has_started and change.was_replaced and place is None:
+            if has_started and change.was_replaced and not (place or self._at_disaster):
                 change = prefer_original(change, self._reading(self._original, table), now)
             yield change
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from straybit.chaos.history.own_data import FileFate, FolderChange, Place
 from straybit.targets.compose.own_data.census import Census
@@ -15,12 +15,16 @@ MAX_FOLDERS = 50
 
 @dataclass(frozen=True, kw_only=True)
 class Aftermath:
-    """The same paths after a trial that `began` then. `discarded` are mount points."""
+    """The same paths after a trial that `began` then. `discarded` are mount points.
+
+    `started` is when the container last did.
+    """
 
     files: Mapping[str, FileStatus | None]
     digests: Mapping[str, str | None]
     discarded: Collection[str]
     began: int
+    started: int = 0
 
 
 class FileHistory:
@@ -46,11 +50,23 @@ class RestingFiles:
     census: Census
     paths: Collection[str]
     earlier: Collection[str]
+    is_restored: bool = False
+    recent: Collection[str] = ()
+    """The files that have appeared around a backup, which need only be back if a row names them."""
+
+    def until_disaster(self, now: Census) -> RestingFiles:
+        """Return those that are still the same, and that a restore will write anew."""
+        census = self.census
+        paths = [path for path in self.paths if now.files.get(path) == census.files[path]]
+        new = now.files.keys() - census.files.keys()
+        recent = sorted(path for path in new if now.point_of(path) in census.storages)
+        return replace(self, paths=paths, is_restored=True, recent=recent)
 
     def find_fates(self, after: Aftermath) -> dict[str, FileFate]:
         """Return those that are not as they were, unless the application has written them."""
         fates = ((path, self._fate_of(path, after)) for path in self.paths)
-        return {path: fate for path, fate in fates if fate}
+        missing = {path: FileFate.MISSING for path in self.recent if after.files[path] is None}
+        return {path: fate for path, fate in fates if fate} | missing
 
     def _fate_of(self, path: str, after: Aftermath) -> FileFate | None:
         old, new = self.census.files[path], after.files[path]
@@ -66,14 +82,26 @@ class RestingFiles:
             return FileFate.MISSING
         if not new.size:
             return FileFate.EMPTIED
-        return FileFate.CORRUPT if new.written == old.written else None
+        return self._fate_of_other(path, new, after)
+
+    def _fate_of_other(self, path: str, new: FileStatus, after: Aftermath) -> FileFate | None:
+        """For a file with another size or time. A restore may give each one a new time."""
+        old = self.census.files[path]
+        if not self.is_restored:
+            return FileFate.CORRUPT if new.written == old.written else None
+        digests = self.census.digests.get(path), after.digests.get(path)
+        if new.size == old.size and (digests[0] == digests[1] or not all(digests)):
+            return None
+        return FileFate.REBUILT if new.written >= after.started else FileFate.CORRUPT
 
     def _is_old(self, path: str) -> bool:
         """A start of its container has left it alone."""
         return self.census.files[path].written < self.census.started
 
-    def prove_alone(self, fates: Mapping[str, FileFate]) -> dict[str, str]:
+    def prove_alone(self, fates: Mapping[str, FileFate], after: Aftermath) -> dict[str, str]:
         """Return the evidence for each file whose fate is harm, whatever the file is."""
+        if self.is_restored:
+            return self._prove_by_empty_volumes(fates, after)
         evidence = {}
         for path, fate in fates.items():
             is_in_volume = self.census.place_of(path) in (Place.MOUNT, Place.ANONYMOUS)
@@ -82,6 +110,19 @@ class RestingFiles:
             elif fate is FileFate.EMPTIED and is_in_volume and self._is_old(path):
                 evidence[path] = "which was at rest"
         return evidence
+
+    def _prove_by_empty_volumes(
+        self, fates: Mapping[str, FileFate], after: Aftermath
+    ) -> dict[str, str]:
+        """A start fills a volume of logs, caches or code again."""
+        census = self.census
+        filled = {census.point_of(path) for path, status in after.files.items() if status}
+        return {
+            path: "and nothing else of that volume is back"
+            for path in fates
+            if path in census.files and census.point_of(path) not in filled
+            if census.place_of(path) is Place.MOUNT and self._is_old(path)
+        }
 
     def group(
         self,
@@ -94,11 +135,14 @@ class RestingFiles:
         groups = defaultdict(list)
         for path, fate in fates.items():
             was_deleted = fate is FileFate.MISSING and census.place_of(path) is Place.MOUNT
-            if path in evidence or path in self.earlier or not was_deleted:
+            is_passing = path not in census.files or (was_deleted and path not in self.earlier)
+            if path in evidence or not is_passing:
                 groups[census.folder_of(path, is_new), fate].append(path)
         changes = []
         for (folder, fate), paths in groups.items():
-            example = min(paths, key=lambda path: (path not in evidence, path))
+            example = min(
+                paths, key=lambda one: (one not in evidence, one not in census.files, one)
+            )
             changes.append(
                 FolderChange(
                     folder=folder,
@@ -107,6 +151,7 @@ class RestingFiles:
                     count=len(paths),
                     example=example,
                     evidence=evidence.get(example, ""),
+                    is_recent=example not in census.files,
                 )
             )
         changes.sort(key=lambda one: (not one.evidence, -one.count, one.folder))

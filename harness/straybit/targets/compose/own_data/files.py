@@ -36,17 +36,6 @@ class References(Protocol):
         """Return the folders for lack of which a container's pages have failed since a time."""
 
 
-class WithoutRestore:
-    """The members of `DataWatch` that only the restore of a store needs."""
-
-    def keep_resting(self) -> None:
-        """See `DataWatch`."""
-
-    def inspect_empty(self) -> int:
-        """See `DataWatch`."""
-        return 0
-
-
 def find_discarded(services: ComposeServices, census: Census, now: ContainerDetails) -> set[str]:
     """Return the mount points whose files a container no longer has. Raises EngineError."""
     storages = list_storages(services, now)
@@ -54,7 +43,7 @@ def find_discarded(services: ComposeServices, census: Census, now: ContainerDeta
 
 
 @dataclass(kw_only=True, eq=False)
-class FileWatch(WithoutRestore):
+class FileWatch:
     """See `DataWatch`. Without `resting`, the files could not be listed, for `why_unread`."""
 
     store: str
@@ -63,10 +52,25 @@ class FileWatch(WithoutRestore):
     why_unread: str = ""
     open_reader: Callable[[ContainerDetails], AbstractContextManager[FileReader]]
     references: References
+    take_census: Callable[[], Census | str]
     _began: float = field(init=False)
 
     def __post_init__(self) -> None:
         self._began = self.services.clock.unix_now()
+
+    def keep_resting(self) -> None:
+        """See `DataWatch`."""
+        if self.resting is None:
+            return
+        now = self.take_census()
+        if isinstance(now, Census):
+            self.resting = self.resting.until_disaster(now)
+        else:
+            self.resting, self.why_unread = None, now
+
+    def inspect_empty(self) -> int:
+        """See `DataWatch`. Only a store is started before its restore."""
+        return 0
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
         """See `DataWatch`."""
@@ -93,19 +97,20 @@ class FileWatch(WithoutRestore):
         with self.open_reader(details) as reader:
             after = Aftermath(
                 digests=reader.hash(hashed),
-                files=reader.inspect(resting.paths),
+                files=reader.inspect([*resting.paths, *resting.recent]),
                 discarded=find_discarded(services, census, details),
                 began=int(self._began * 1e9),
+                started=int(details.state.started_unix * 1e9),
             )
             fates = resting.find_fates(after)
-            named = self._find_named(census, fates, reader)
+            named = self._find_named(resting, fates, reader)
             in_layer = [path for path in fates if census.point_of(path) == LAYER]
             folders = reader.inspect(_folders_above(in_layer))
         new = {folder for folder, status in folders.items() if status is None}
         if folders:
             new.update(read_layer(services.application.engine, details.id, skip=()).added)
 
-        evidence = resting.prove_alone(fates) | named
+        evidence = resting.prove_alone(fates, after) | named
         evidence = self._find_missed(census, fates, new) | evidence
         used = set(map(census.point_of, census.all_files))
         lasting = [point for point, one in census.storages.items() if one.place is Place.MOUNT]
@@ -118,12 +123,15 @@ class FileWatch(WithoutRestore):
         )
 
     def _find_named(
-        self, census: Census, fates: Mapping[str, FileFate], reader: FileReader
+        self, resting: RestingFiles, fates: Mapping[str, FileFate], reader: FileReader
     ) -> dict[str, str]:
         """The rows and pages are read now, since the application may have deleted both."""
-        if not (lost := _lost_among(fates)):
+        lost = _lost_among(fates)
+        if resting.is_restored:
+            lost += [path for path, fate in fates.items() if fate is FileFate.CORRUPT]
+        if not lost:
             return {}
-        names = FileNames(lost, census.files)
+        names = FileNames(lost, [*resting.census.files, *resting.recent])
         by_rows = names.find_in(self.references.read_rows())
         by_pages = self._find_in_pages(names, reader)
         evidence = dict.fromkeys(by_pages, "which a page names")

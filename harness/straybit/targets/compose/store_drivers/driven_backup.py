@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 
 from straybit.chaos.workload.connections.connection import Connection
 from straybit.chaos.workload.recorder import describe_error
@@ -15,15 +15,33 @@ _NO_WAY = "straybit has no way to make this store checkpoint or compact"
 
 
 class DrivenBackup:
-    """`store` is None if it has no driver. See `Drill` for the methods."""
+    """`stores` are those with a driver. See `Drill` for the methods.
 
-    def __init__(self, store: DrivenStore | None) -> None:
-        self._store = store
+    If they `are_optional`, nothing is missed for those that cannot checkpoint or compact.
+    """
+
+    def __init__(self, stores: Sequence[DrivenStore], *, are_optional: bool) -> None:
+        self._stores = stores
+        self._are_optional = are_optional
+
+    @property
+    def logins(self) -> dict[str, dict[str, str]]:
+        """The variables with the login of each node, such as STRAYBIT_PASSWORD."""
+        return {
+            container: {
+                f"STRAYBIT_{name.upper()}": getattr(node.settings, name, "")
+                for name in node.settings.login_names
+            }
+            for store in self._stores
+            for container, node in zip(store.containers, store.nodes, strict=True)
+        }
 
     @contextmanager
     def during_drill(self) -> Iterator[None]:
         """Let the workload use two tables, and compare the user's data, during the block."""
-        with self._store.backed_up() if self._store else nullcontext():
+        with ExitStack() as stack:
+            for store in self._stores:
+                stack.enter_context(store.backed_up())
             yield
 
     def prepare(self) -> str:
@@ -45,11 +63,13 @@ class DrivenBackup:
         return next(filter(None, problems), "")
 
     def _tell_each(self, request: Callable[[Connection], None]) -> str:
-        if self._store is None or not self._store.has_capability(BackupStressor):
+        able = [store for store in self._stores if store.has_capability(BackupStressor)]
+        if not (able or self._are_optional):
             return _NO_WAY
-        errors = self._store.errors_of(request).items()
+        errors = [pair for store in able for pair in store.errors_of(request).items()]
         return next((f"{node}: {describe_error(error)}" for node, error in errors), "")
 
-    def answers(self) -> bool:
+    def answer(self) -> bool:
         """Return whether each node answers, if only with an error."""
-        return self._store is not None and all(map(has_answered, self._store.try_login().values()))
+        errors = [error for store in self._stores for error in store.try_login().values()]
+        return bool(self._stores) and all(map(has_answered, errors))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, suppress
 from functools import cached_property
@@ -14,9 +15,12 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.own import name_datasets
 from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.workload.connections.pool import Connect
-from straybit.stores.catalog import driver_for
+from straybit.stores.catalog import driver_for, facts_for
+from straybit.stores.facts import BackupFacts
 from straybit.stores.node import StoreRun
 from straybit.stores.own_data.contents import DatasetReader, FoundText, TableReader, TextFinder
+from straybit.stores.own_data.object_watch import ObjectWatch
+from straybit.stores.own_data.objects import ObjectReader
 from straybit.stores.own_data.volatile import VolatileData
 from straybit.stores.own_data.watch import FIRST_READ_S, READ_TIMEOUT_S, OwnDataWatch
 from straybit.stores.own_data.weakest import copy_weakest
@@ -53,7 +57,7 @@ class DrivenData:
         self.gaps: list[str] | None = None
         """After the first survey, a sentence for the data of the original that is not tested."""
         self.is_required = False
-        """Whether a trial needs the watch, whatever the description says."""
+        """Whether a restore needs the watch, whatever the description says."""
         self.new_witness: Callable[[], Witness] | None = None
         """Makes one for each trial, if the application's requests are read."""
 
@@ -171,7 +175,27 @@ class DrivenData:
             inherited=self._inherited.readings,
             last_outage=lambda node: self._services.last_outages.get(container_of(node)),
             witness=self.new_witness() if self.new_witness else None,
+            objects=self._watch_objects() if self.is_required else None,
+            not_compared=(facts_for(settings.kind).backup or BackupFacts()).not_compared,
         )
+
+    def _watch_objects(self) -> ObjectWatch | None:
+        settings = self._run.nodes[0].settings
+        if not issubclass(driver_for(settings.kind), ObjectReader):
+            return None
+        nodes = [node.name for node in self._run.nodes]
+        return ObjectWatch(
+            nodes, self._connect, is_exempt=settings.is_exempt, is_named=self._names_login
+        )
+
+    def _names_login(self, role: str) -> bool:
+        """Return whether a variable of another service is a role's name, or has it in a login."""
+        name = re.escape(role)
+        pattern = re.compile(rf"^{name}$|://{name}[:@]|\b(user\w*|user id|uid)={name}\b", re.I)
+        own = {container_of(node.name) for node in self._run.nodes}
+        others = (name for name in self._services.names if name not in own)
+        variables = (self._services.login_source(name).environment for name in others)
+        return any(pattern.search(value) for one in variables for value in one.values())
 
     def _find_writer(self) -> str:
         """Return who else could write to the store, apart from its own software."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import secrets
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 
@@ -23,6 +25,7 @@ from straybit.waiting import waiting_for
 UP_TIMEOUT_S = 300.0
 """How long `up` may wait for health checks and jobs."""
 JOB_POLL_S = 0.2
+_LABEL = "straybit.update"
 
 
 def require_copy(system: ComposeSystem, fault: str) -> ApplicationCopy:
@@ -33,6 +36,10 @@ def require_copy(system: ComposeSystem, fault: str) -> ApplicationCopy:
             f"{fault} would stop your own application, so it needs `copy: true` in x-straybit"
         )
     return services.copy
+
+
+def _only(names: Collection[str]) -> list[str]:
+    return ["--no-deps", *sorted(set(map(service_of, names)))]
 
 
 class ComposeCommands:
@@ -97,15 +104,29 @@ class ComposeCommands:
         if not LIVE.wait_until(is_followed, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S):
             raise EngineError("the engine has not reported the new containers")
 
-    def up(self) -> str:
-        """Start all that `create` has made. Return compose's error, or an empty string."""
+    def replace(self, names: Collection[str]) -> None:
+        """Like `create`, for new containers of these. A new label does what a new image would."""
+        changes = json.loads(self._copy.adjustments or '{"services": {}}')
+        for service in map(service_of, names):
+            changes["services"][service] = {"labels": {_LABEL: secrets.token_hex(4)}}
+        self._copy.adjustments = json.dumps(changes)
+        self.create(*_only(names))
+
+    def stop(self, names: Collection[str]) -> None:
+        """Stop the services of these containers."""
+        with waiting_for("`docker compose stop`"):
+            self._guardian.do(self._command("stop", *sorted(set(map(service_of, names)))))
+
+    def up(self, names: Collection[str] = ()) -> str:
+        """Start these containers, or else all. Return compose's error, or an empty string."""
         services = self._services
         services.leaving.update(name for name in services if name not in services.names)  # jobs
-        call = self._command("up", "--detach", "--no-recreate", *self._selection)
+        selection = _only(names) if names else self._selection
+        call = self._command("up", "--detach", "--no-recreate", *selection)
         error = self._try(msgspec.structs.replace(call, budget_s=UP_TIMEOUT_S))
         services.replacements.catch_up()
         LIVE.wait_until(self._are_starts_known, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
-        for name in filter(services.is_down_on_purpose, services.names):
+        for name in filter(services.is_down_on_purpose, names or services.names):
             services.expect_no_exit(name)
         if self._with_jobs and not error:
             with waiting_for("the jobs to finish", JOB_S):

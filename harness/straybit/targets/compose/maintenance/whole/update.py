@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-import secrets
 from collections.abc import Collection
 from contextlib import closing, suppress
 from functools import partial
@@ -34,7 +32,6 @@ MAX_PLACEHOLDERS = 16
 """For each network. The engine gives out the lowest free address, which need not be the old one."""
 RECENT_CALL_S = 15.0
 """A service that has called the old address this shortly before the end still uses it."""
-_LABEL = "straybit.update"
 
 
 class ServiceUpdate(ApplicationChange):
@@ -63,16 +60,13 @@ class ServiceUpdate(ApplicationChange):
         self._system.disks.set_aside(self._names)
 
     def stop(self) -> None:
-        """A new label makes compose replace the service, as a new image would."""
+        """See ApplicationChange."""
         services = self._services
         with self._explaining():
             self._old = self._find_addresses()
             ports = listening_ports(services, self._names[0])
-            changes = json.loads(self._copy.adjustments or '{"services": {}}')
-            changes["services"][self._service] = {"labels": {_LABEL: secrets.token_hex(4)}}
-            self._copy.adjustments = json.dumps(changes)
             with self._compose.stopping(self._names):
-                self._compose.create()
+                self._compose.replace(services.with_guests(self._names))
             self._stops = [Stop.of(services, one, self._host.node_of(one)) for one in self._names]
             for network, addresses in self._old.items():
                 self._occupy(network, max(addresses), ports)

@@ -1,0 +1,173 @@
+"""The steps of one disaster: the backup, the loss, the restore, and one more restart."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from msgspec.structs import replace
+
+from straybit.chaos.backups import Drill
+from straybit.chaos.errors import CommandError, InvalidTrial, UnsupportedError
+from straybit.chaos.faults.backup_run import BackupRun, Interruption
+from straybit.chaos.faults.restored_watch import RestoredWatch
+from straybit.chaos.history.backup import BackupRecord
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.site import Site
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.store import DataWatch
+from straybit.chaos.workload.once.backups import BackupFollower
+from straybit.chaos.workload.protocol import Conditions
+from straybit.chaos.workload.recorder import next_event
+from straybit.chaos.workload.values import digits_of
+from straybit.chaos.workload.workload_set import WorkloadSet
+from straybit.waiting import waiting_for
+
+AFTERMATH_S = 1.0
+"""How long the workload goes on after the backup, at least."""
+
+
+class DisasterCourse:
+    """Also the `RestoreWitness`. In the end, the history and each layout have the `record`."""
+
+    run: BackupRun
+    record: BackupRecord
+    _history: TrialHistory
+
+    def __init__(
+        self, name: str, drill: Drill, site: Site, interruption: Interruption | None
+    ) -> None:
+        self.name = name
+        self.drill = drill
+        self.receipts: dict[str, str] = {}
+        self.workloads = WorkloadSet((), site.clock, Conditions())
+        self._site = site
+        self._interruption = interruption
+        self._leader = drill.nodes[0]
+        self._stores: list[BackupFollower] = []
+        self._outside_stores: list[DataWatch] = []
+        self._own_losses: dict[str, int] = {}
+        self._is_lost = self._is_restored = False
+
+    def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:
+        """See `Fault.enter`."""
+        self._history = history
+        self._outside_stores = watches if self.drill.is_whole else []
+
+    # -- the backup --------------------------------------------------------------------------------
+
+    def back_up(self) -> None:
+        """Raises CommandError and UnsupportedError."""
+        self._stores = self._find_stores()
+        writers = BackupFollower.among(self.workloads)
+        applications = [one for one in writers if one.layout.is_application]
+        followers = list(dict.fromkeys([*self._stores, *applications]))
+        self.run = BackupRun(
+            self.drill, followers, self.workloads, self._site.clock, self._find_leader
+        )
+        self.record = self._history.backup = self.run.take(self._interruption)
+        self.record.is_whole = self.drill.is_whole
+
+    def _find_stores(self) -> list[BackupFollower]:
+        nodes = set(self.drill.nodes)
+        hit = [one for one in self.workloads if not nodes.isdisjoint(one.store.nodes)]
+        followers = list(BackupFollower.among(hit))
+        if self.drill.is_whole:
+            if len(followers) < len(hit):
+                raise UnsupportedError(f"{self.name} needs a trial without `workload`")
+            return [one for one in followers if not one.layout.is_application]
+        if not list(self.workloads):
+            raise UnsupportedError(f"{self.name} needs a workload; add `stores` to x-straybit")
+        if len(hit) != 1 or not followers or not nodes.issuperset(hit[0].store.nodes):
+            raise UnsupportedError(
+                f"{self.name} needs all nodes of one store of keys, rows or objects, "
+                "and no `workload`. It cannot judge the messages of a broker"
+            )
+        return followers
+
+    def _find_leader(self) -> str:
+        if not self.drill.is_whole and self._stores[0].store.nodes_with(Kind.LEADER):
+            self._leader = self._site.leader(self.drill.nodes)
+        return self._leader
+
+    # -- the loss ----------------------------------------------------------------------------------
+
+    def _find_watches(self) -> Iterator[tuple[list[DataWatch], int]]:
+        """Yield each one whose data is lost, as its list and its place in there."""
+        names = {one.store.name for one in self._stores}
+        for index, watch in enumerate(self.workloads.data_watches):
+            if watch.store in names:
+                yield self.workloads.data_watches, index
+        for index in range(len(self._outside_stores)):
+            yield self._outside_stores, index
+
+    def lose(self) -> None:
+        """The workload then rests until the restore has ended, since it would get in its way."""
+        if self._is_lost:
+            return
+        self._is_lost = True
+        clock, record = self._site.clock, self.record
+        clock.pause(max(0.0, record.ended + AFTERMATH_S - clock.now()))
+        for watches, index in self._find_watches():
+            watches[index].keep_resting()
+        record.archive = self.drill.describe_archive()
+        self.drill.halt()
+        self.workloads.stop()
+        record.folder = self.drill.inspect_folder()
+        pattern = "|".join(digits_of(one.values.run) for one in self._stores)
+        self.receipts, record.survivors = self.drill.lose_data(pattern)
+
+    # -- the restore -------------------------------------------------------------------------------
+
+    def restore(self) -> float:
+        """Return the seconds of the restart, which are no part of the restore."""
+        if self._is_restored:
+            return 0.0
+        self._is_restored = True
+        record = self.record
+        with waiting_for("the restore"):
+            failure = self.drill.restore(self._leader, self)
+        if record.survivors and failure:
+            raise InvalidTrial(f"data survived the disaster: {record.survivors}")
+        if failure:
+            raise CommandError("\n".join([failure, *self._describe_circumstances()]))
+        restart_s = self._restart_once_more()
+        record.restored_event = next_event()
+        for follower in self.run.followers:
+            own_losses = self._own_losses.get(follower.store.name)
+            own = self.run.complete(record, follower)
+            follower.layout.backup = replace(own, own_losses=own_losses)
+        self.workloads.start()
+        return restart_s
+
+    def _restart_once_more(self) -> float:
+        """A server may only load its accounts, or an application its keys, when it starts."""
+        clock = self._site.clock
+        if not self.drill.await_application():
+            self.record.lacks_restart = True
+            return 0.0
+        began = clock.now()
+        with waiting_for("one more restart on the restored data"):
+            self.drill.restart()
+        return clock.now() - began
+
+    def _describe_circumstances(self) -> list[str]:
+        lines = [f"Before that, {'; '.join(self.receipts.values())}."] if self.receipts else []
+        if self.record.interruption:
+            lines.append(f"The backup had reported a success, although {self.record.interruption}.")
+        return lines
+
+    def inspect_empty(self, nodes: Collection[str]) -> None:
+        """A script of the image's first start may create some of the user's data again."""
+        for store in self._stores:
+            if set(nodes).issuperset(store.store.nodes):
+                name = store.store.name
+                survivors = store.follow_backup().describe_survivors()
+                self.record.survivors = self.record.survivors or survivors
+                watches = (one for one in self.workloads.data_watches if one.store == name)
+                self._own_losses[name] = sum(watch.inspect_empty() for watch in watches)
+
+    def inspect_restored(self, *, writer: str, file_count: int) -> None:
+        """See `RestoreWitness`."""
+        self.record.restored_files = file_count
+        for watches, index in self._find_watches():
+            watches[index] = RestoredWatch(watches[index], writer)

@@ -1,0 +1,77 @@
+"""Compare the user's own data right after a restore, before the application can change it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from straybit.chaos.history.own_data import DatasetChange, ObjectCheck, OwnDataCheck
+from straybit.chaos.workload.connections.store import DataWatch
+
+_RUNNING_AGAIN = "the application, which was running again,"
+
+
+class RestoredWatch:
+    """Reads at once. See `DataWatch`. `writer` is a service that has to run during the restore.
+
+    Later readings can only clear the backup: a store may go on loading it in the background,
+    and an application may make its indexes again. They also show whether the replicas agree.
+    """
+
+    def __init__(self, watch: DataWatch, writer: str) -> None:
+        self._watch = watch
+        self._writer = writer
+        self._first = watch.compare(away=(), only=None)
+
+    @property
+    def store(self) -> str:
+        """See `DataWatch`."""
+        return self._watch.store
+
+    def keep_resting(self) -> None:
+        """See `DataWatch`. A trial has only one restore of each store."""
+
+    def inspect_empty(self) -> int:
+        """See `DataWatch`."""
+        return 0
+
+    def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
+        """See `DataWatch`."""
+        later = self._watch.compare(away=away, only=only)
+        early = {one.dataset.name: one for one in self._first.changes if _was_read(one)}
+        changes = [self._merge(early.pop(one.dataset.name, None), one) for one in later.changes]
+        if early:  # a whole file of SQLite was missing, which the application has made anew
+            changes = list(early.values())
+        objects = _merge_objects(self._first.objects, later.objects)
+        return replace(later, changes=tuple(changes), objects=objects, is_restored=True)
+
+    def _merge(self, first: DatasetChange | None, later: DatasetChange) -> DatasetChange:
+        if first is None:
+            return replace(later, other_writer=_RUNNING_AGAIN)
+        if first.has_loss and _was_read(later) and not later.has_loss:
+            return later
+        return replace(
+            first,
+            nodes=later.nodes or first.nodes,
+            divergence=later.divergence,
+            errors=later.errors,
+            why_unread=later.why_unread,
+            other_writer=first.other_writer or self._writer,
+        )
+
+
+def _was_read(change: DatasetChange) -> bool:
+    return bool(change.nodes or change.is_gone or change.damage)
+
+
+def _merge_objects(first: ObjectCheck | None, later: ObjectCheck | None) -> ObjectCheck | None:
+    """Each insert that fails moves a sequence on, so its first position counts."""
+    if first is None or later is None or not later.compared:
+        return first
+    if not first.compared:
+        return later
+    lost_kinds = {one.kind for one in first.lost if not one.is_behind}
+    behind = [one for one in first.lost if one.is_behind]
+    missing = [one for one in later.lost if one.kind in lost_kinds and not one.is_behind]
+    return replace(first, lost=(*behind, *missing))

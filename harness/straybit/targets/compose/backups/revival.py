@@ -1,0 +1,162 @@
+"""Let compose replace and start the victims of a disaster, and see whether they work."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.chaos.history.problems import Problem, sentences
+from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.steady import await_no_problems
+from straybit.targets.compose.backups.scope import DisasterScope
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.dead import find_dead
+from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
+from straybit.targets.compose.system.readiness import START_POLL_S
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit.waiting import waiting_for
+
+UNCHANGED_S = 10.0
+"""An empty server may lack a login or a peer until the restore. It gets this long to find them."""
+
+_LOST_MOUNTS = (
+    "back up all that it needs to start. If a folder comes from your repository instead, "
+    "mount it read-only, or add it to `folder`."
+)
+
+
+class Revival:
+    """`answers` tells whether each store answers at all. Methods raise BackendError."""
+
+    def __init__(
+        self,
+        system: ComposeSystem,
+        copy: ApplicationCopy,
+        scope: DisasterScope,
+        answers: Callable[[], bool],
+    ) -> None:
+        self._system = system
+        self._services = system.backend.services
+        self._scope = scope
+        self._answers = answers
+        self._compose = ComposeCommands(system, copy, with_jobs=False)
+        self._with_jobs = ComposeCommands(system, copy, with_jobs=True)
+        self._healthy: list[str] = []
+        self._after_restart: Sequence[str] = ()
+
+    def learn(self) -> None:
+        """Note which healthchecks pass without a fault. The others would prove nothing."""
+        health = self._system.health
+        self._healthy = [name for name in self._scope.stores if not health.own_failure_of(name)]
+
+    def check_servers(self) -> list[Problem]:
+        """See `Drill`."""
+        running = filter(self._services.running, self._healthy)
+        return list(filter(None, map(self._system.health.own_failure_of, running)))
+
+    def replace(self) -> None:
+        """Give the halted victims new containers. An image fills an empty volume again."""
+        names = self._services.with_guests(self._scope.victims)
+        with self._compose.stopping(names):
+            self._compose.replace(names)
+
+    def start_stores(self) -> None:
+        """An error of `up` is left to the probes: a healthcheck may need the restored data."""
+        names = [*self._scope.stores, *self._scope.proxies]
+        if stopped := [one for one in self._services.with_guests(names) if self._has_ended(one)]:
+            self._compose.up(stopped)
+
+    def _has_ended(self, name: str) -> bool:
+        return self._services.status(name) not in ("running", "paused")
+
+    def await_stores(self) -> None:
+        """Wait until they are healthy, or have answered for a while."""
+        stores = self._scope.stores
+        answered_at = float("inf")
+
+        def is_settled() -> bool:
+            nonlocal answered_at
+            if not any(map(self._system.health.failure_of, stores)):
+                return True
+            answered_at = min(answered_at, LIVE.now()) if self._answers() else float("inf")
+            is_dead = not set(stores).isdisjoint(find_dead(self._services))
+            return is_dead or LIVE.now() > answered_at + UNCHANGED_S
+
+        timeout_s = self._services.start_timeout_s
+        with waiting_for("the new servers to start", timeout_s):
+            LIVE.wait_until(is_settled, timeout_s, every_s=START_POLL_S)
+
+    @contextmanager
+    def without_application(self) -> Iterator[str]:
+        """Keep it from a half restored store, as an operator would. Yield a part that must run."""
+        services, scope = self._services, self._scope
+        running = [name for name in scope.clients if services.running(name)]
+        runners = scope.runners("restore_files", "restore")
+        with ExitStack() as stack:
+            for name in running:
+                if name not in runners:
+                    services.pause(name)
+                    stack.callback(services.unpause, name)
+            yield next((name for name in running if name in runners), "")
+
+    def start_application(self) -> None:
+        """Start all that is still down. On a new machine, the jobs run again."""
+        self._system.backend.s3_endpoints.forget_bucket()
+        if self._scope.is_whole:
+            self._with_jobs.create()
+            self._with_jobs.up()
+        else:
+            self.start_stores()
+
+    def await_application(self) -> Sequence[str]:
+        """Return what does not work in time."""
+        system, timeout_s = self._system, self._services.start_timeout_s
+        since = LIVE.now()
+
+        def find_problems() -> Sequence[str]:
+            for probe in system.health_probes(is_disrupted=True, since=since):
+                if problems := sentences(probe.run()):
+                    return problems
+            return sentences(self.check_servers())
+
+        def has_dead_service() -> bool:
+            return bool(set(find_dead(self._services)) - set(system.backend.callers.optional))
+
+        with waiting_for("the application to work on the restored data", timeout_s):
+            return await_no_problems(
+                find_problems, LIVE, timeout_s, give_up=has_dead_service, every_s=START_POLL_S
+            )
+
+    def restart(self) -> None:
+        """The stores start first, since the order of a start is for other tests to judge."""
+        scope = self._scope
+        names = self._services.with_guests([*scope.stores, *scope.dependents])
+        with self._compose.stopping(names):
+            self._compose.stop(names)
+        self.start_stores()
+        self.await_stores()
+        self._compose.up(names)
+        self._after_restart = self.await_application()
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """See `Drill`."""
+        if self._after_restart:
+            return Diagnosis(
+                "the restore has brought back something that only matters at a start, such as an "
+                "old password of the healthcheck. All worked until one more restart.",
+                "restore only your own databases and accounts. If the test of `down` and `up` "
+                "fails, too, fix that first.",
+            )
+        if not self._scope.is_whole:
+            return None
+        with suppress(BackendError):
+            for failure in self._with_jobs.describe_failed_jobs():
+                return Diagnosis(
+                    f"on a new machine, `up` runs each job again, and {failure}.",
+                    "let that job succeed on the restored data, or " + _LOST_MOUNTS,
+                )
+            for name in find_dead(self._services):
+                return Diagnosis(f"{name} cannot run on what the restore has left.", _LOST_MOUNTS)
+        return None

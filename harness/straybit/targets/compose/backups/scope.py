@@ -1,0 +1,78 @@
+"""Which containers a disaster hits, and which must stay away from its restore."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.description.backups import EVERYTHING
+from straybit.targets.compose.network.node_names import container_of
+from straybit.targets.compose.own_data.witness import is_store
+from straybit.targets.compose.system.host import ComposeHost
+
+
+class DisasterScope:
+    """For a name in `backups`. `victims` are the containers that lose their data."""
+
+    def __init__(self, host: ComposeHost, name: str) -> None:
+        self._host = host
+        self._services = services = host.services
+        description = services.description
+        self.settings = description.backups[name]
+        named = {*services.application.model["services"], *description.groups}
+        self.is_whole = name == EVERYTHING and name not in named
+        store = description.stores.get(name) or description.driven.get(name)
+        self.victims: Sequence[str] = services.names
+        if not self.is_whole:
+            self.victims = host.containers_of(*(store.nodes if store else [name]))
+
+    def commands(self, key: str, leader: str) -> dict[str, str]:
+        """Return the command of each container for a key of the settings."""
+        groups = self._services.description.groups
+        return self.settings.commands(container_of(leader), groups)[key]
+
+    def runners(self, *keys: str) -> list[str]:
+        """Return the containers of the commands for these keys."""
+        names = (name for key in keys for name in self.commands(key, self.victims[0]))
+        return list(dict.fromkeys(names))
+
+    @property
+    def involved(self) -> list[str]:
+        """The victims, and the containers of the commands."""
+        runners = self.runners("backup", "restore_files", "restore")
+        return list(dict.fromkeys([*self.victims, *runners]))
+
+    def spare(self, keepers: Collection[str]) -> None:
+        """Leave out those that only keep the backups, since they stand for another machine."""
+        needed = {*self.runners("backup", "restore_files", "restore"), *self.clients}
+        self.victims = [name for name in self.victims if name in needed or name not in keepers]
+
+    @property
+    def stores(self) -> list[str]:
+        """The victims that are servers, which `restore` needs."""
+        if not self.is_whole:
+            return list(self.victims)
+        return [name for name in self.victims if is_store(self._services, name)]
+
+    @property
+    def proxies(self) -> list[str]:
+        """The user's proxies in front of those."""
+        driven = (one for one in self._host.driven if one.containers[0] in self.stores)
+        return [proxy for store in driven for proxy in store.settings.proxies]
+
+    @property
+    def clients(self) -> list[str]:
+        """The containers of the application that are known to use the stores."""
+        services = self._services
+        servers = set(map(service_of, [*self.stores, *self.proxies]))
+        users = {link.caller for link in self._host.callers.links if link.callee in servers}
+        users.update(name for name, one in services.description.callers.items() if one.requests)
+        others = (name for name in services.names if not is_store(services, name))
+        return [name for name in others if service_of(name) in users - servers]
+
+    @property
+    def dependents(self) -> list[str]:
+        """The other containers that have a check of their own."""
+        callers = self._services.description.callers
+        others = (name for name in self._services.names if name not in self.stores)
+        return [name for name in others if service_of(name) in callers]
