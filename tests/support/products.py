@@ -26,8 +26,11 @@ DATABASES = dict.fromkeys(FOLDERS, _POSTGRES) | {"wordpress": {"environment": _L
 """What the public image of each database has or needs, and ours does not."""
 
 
-def start_product(project, name, *, folders=None, settings=None, more=None):
-    """Build and start it. `folders` moves volumes, `settings` adds to files, `more` to services."""
+def start_product(project, name, *, folders=None, settings=None, more=None, shared=None):
+    """Build and start it. `folders` moves volumes, `settings` adds to files, `more` to services.
+
+    All of its services get one more volume at `shared`.
+    """
     subprocess.run([HERE / "build", name], check=True)
     copytree(HERE / name, project.folder, dirs_exist_ok=True)
     for file, text in (settings or {}).items():
@@ -41,5 +44,9 @@ def start_product(project, name, *, folders=None, settings=None, more=None):
     if "redis" in services:
         services["redis"] |= REDIS | {"volumes": services["redis"]["volumes"]}
     model = {"services": services | (more or {}), "volumes": {service: {} for service in folders}}
+    if shared:
+        model["volumes"]["shared"] = {}
+        for service in services.values():
+            service["volumes"].append(f"shared:{shared}")
     (project.folder / "compose.override.yaml").write_text(json.dumps(model))
     project.run("docker compose up --wait")

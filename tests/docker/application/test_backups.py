@@ -3,7 +3,7 @@
 import pytest
 from small_applications import POLICY, POSTGRES, SERVE, WEB, notes_of, python, with_advice
 
-from straybit import Disaster, InvalidTrial, TrialFailed
+from straybit import Disaster, InvalidTrial, TargetError, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
@@ -239,3 +239,33 @@ def test_a_job_is_like_one_of_compose(start):
     }
     trial = restores(start(services, description, volumes=["data", "backups"]), "db")
     assert "acknowledged writes are intact" in describe_data(trial.history)
+
+
+def test_a_single_dollar_sign_is_refused(start):
+    """No container starts."""
+    with pytest.raises(TargetError, match=r"`backup` of backups.everything .* write \$\$f"):
+        gallery(start, ["rm -rf /backups/$f"], ["true"])
+
+
+def test_only_the_mounted_part_of_a_volume_is_emptied(start):
+    """A container cannot start without the folder of its `subpath`."""
+    part = {"type": "volume", "source": "all", "target": "/data", "volume": {"subpath": "web"}}
+    services = {
+        "folders": python(
+            "import os; os.makedirs('/all/web', exist_ok=True)", volumes=["all:/all"]
+        ),
+        "web": python(
+            GALLERY,
+            volumes=[part, "backups:/backups"],
+            depends_on={"folders": {"condition": "service_completed_successfully"}},
+        ),
+    }
+    commands = {"backup": {"web": DUMP.format("/backups")}, "folder": "/backups"}
+    description = {
+        "callers": {"web": WEB},
+        "own_data": {"web": {}},
+        "backups": {"everything": {**commands, "restore_files": {"web": LOAD.format("/backups")}}},
+    }
+    assert (
+        "web lost" in restores(start(services, description, volumes=["all", "backups"])).record.why
+    )

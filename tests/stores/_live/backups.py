@@ -74,7 +74,7 @@ def uncomment(path, start, end):
     """Remove the `#` from the lines after `start`, as a user would."""
     head, _, rest = path.read_text().partition(start)
     block = re.match(end, rest, re.DOTALL)[0]
-    path.write_text(head + re.sub("(?m)^( *)# ?", r"\1", start + block) + rest[len(block) :])
+    path.write_text(head + start + re.sub("(?m)^( *)# ?", r"\1", block) + rest[len(block) :])
 
 
 def expect_suggestion_to_work(project, nodes, *, fill, **more):
@@ -94,9 +94,9 @@ def expect_suggestion_to_work(project, nodes, *, fill, **more):
         assert LIVE.wait_until(partial(succeeds, words), 120, every_s=1)
     project.init()
     assert PASSWORD not in project.description.read_text()
-    uncomment(project.description, "  # backups:\n", r"(  #  [^\n]*\n)+")
+    uncomment(project.description, "if you have any.\n", r"(  # [^\n]*\n)+")
     (tests,) = project.description.parent.glob("test_*.py")
-    uncomment(tests, "# from straybit import Disaster\n", r"(#[^\n]*\n)+")
+    uncomment(tests, "remove the `#` below.\n", r"(#[^\n]*\n)+")
 
     output, verdicts = run_suite(project, project.folder / "report", "-k", "backup", "-n", "0")
     print(project.description.read_text(), output)

@@ -62,7 +62,7 @@ def test_the_suggested_commands_work(project):
             f"--initial-advertise-peer-urls http://{name}:2380 --listen-peer-urls http://0.0.0.0:2380 "
             f"--advertise-client-urls http://{name}:2379 --listen-client-urls http://0.0.0.0:2379",
             "environment": {"ETCDCTL_USER": f"root:{PASSWORD}"},
-            "volumes": [f"{name}:/etcd-data"],
+            "volumes": [f"data-{name}:/etcd-data"],
         }
         for name in "abc"
     }

@@ -1,5 +1,8 @@
 """straybit's writes to a real MariaDB reach nobody whom they can break."""
 
+from contextlib import closing
+from dataclasses import replace
+
 import pytest
 import servers
 
@@ -46,3 +49,16 @@ def test_a_filter_of_mariadb_does_not_stop_its_replica(driven, primary_options, 
     alone = driven(replica.node.address(), kind="mariadb", database="shop").probe
     with pytest.raises(RefusedError, match="it is a replica"):
         alone.add("key", b"value")
+
+
+@pytest.mark.fetched
+def test_a_proxy_is_asked_for_the_role_within_a_transaction(driven):
+    """Only then does MaxScale pass the question to the server that gets the writes."""
+    direct = driven(servers.mariadb("--general-log", "--log-output=TABLE"), kind="mariadb").probe
+    with closing(type(direct)(replace(direct.node, is_proxy=True), 5)) as proxied:
+        proxied.require_leader()
+        log = "SELECT argument FROM mysql.general_log WHERE thread_id = connection_id()"
+        statements = [statement for (statement,) in proxied.ask(log).rows]
+    transaction = statements[statements.index("BEGIN") : statements.index("COMMIT")]
+    assert "SHOW REPLICA STATUS" in transaction
+    assert "SHOW VARIABLES LIKE 'read_only'" in transaction

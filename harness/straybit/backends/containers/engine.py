@@ -37,6 +37,7 @@ API_TIMEOUT_S = 20
 
 The engine serialises much of its work, and twenty containers may be waiting.
 """
+_PLATFORM = "DOCKER_DEFAULT_PLATFORM"
 COMPOSE_TIMEOUT_S = 120.0
 """The default time limit for one run of the docker client."""
 VERSION_TIMEOUT_S = 20.0
@@ -326,12 +327,18 @@ def ask_docker(
     Raises EngineError.
     """
     what = what or f"docker {' '.join(arguments[:2])} failed"
-    return _run_client(["docker", *arguments], client_environment(env), budget_s, what, stdin)
+    variables = client_environment(env)
+    if "compose" in arguments[:1] and (platform := os.environ.get(_PLATFORM)):
+        variables[_PLATFORM] = platform
+    return _run_client(["docker", *arguments], variables, budget_s, what, stdin)
 
 
 def client_environment(extra: Mapping[str, str] = {}) -> dict[str, str]:
-    """Return the variables with which the docker client uses the engine of `find_engine`."""
-    merged = {**os.environ, **locate_engine().env, **extra}
+    """Return the variables with which the docker client uses the engine of `find_engine`.
+
+    straybit's own images are for the engine's architecture, so only compose gets another platform.
+    """
+    merged = {**os.environ, **locate_engine().env, _PLATFORM: None, **extra}
     return {name: value for name, value in merged.items() if value is not None}
 
 

@@ -147,6 +147,8 @@ class _Rules:
             return f"is gone, with {self._items(change.size)}" if change.size else "is gone"
         if change.size and change.shrunk_by >= change.missing:
             return f"has lost {change.shrunk_by:,} of {self._items(change.size)}"
+        if change.size is None and change.shrunk_by > change.missing:
+            return f"has lost at least {self._items(change.shrunk_by)}"
         return f"has lost {change.missing:,} of the {self._items(change.sampled)} compared"
 
     @property

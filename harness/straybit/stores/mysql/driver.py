@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import Any, ClassVar, Literal
 
 import pymysql
@@ -294,9 +294,27 @@ class MysqlDriver(
     # -- the node ----------------------------------------------------------------------------------
 
     def require_leader(self) -> None:
-        """See LeaderQuery. A proxy may send any SELECT to a replica, so this uses SHOW."""
-        if self._sources() or self.ask("SHOW VARIABLES LIKE 'read_only'").rows[0][1] != "OFF":
+        """See LeaderQuery."""
+        with self._where_writes_go():
+            read_only = self.ask("SHOW VARIABLES LIKE 'read_only'").rows[0][1]
+            is_replica = bool(self._sources()) or read_only != "OFF"
+        if is_replica:
             raise FollowerError("it is a replica")
+
+    @contextmanager
+    def _where_writes_go(self) -> Iterator[None]:
+        """Outside a transaction, MaxScale sends even SHOW to a replica."""
+        if not self.node.is_proxy:
+            yield
+            return
+        with self._in_one_session():
+            self.ask("BEGIN")
+            try:
+                yield
+            except OSError:
+                self._disconnect()  # a later write must not be part of that transaction
+                raise
+            self.ask("COMMIT")
 
     def find_limits(self) -> Iterator[Limit]:
         """See Driver."""

@@ -78,7 +78,7 @@ class Sample:
     max_items: int
     max_count: int = MAX_COUNT
     keys: dict[str, Sequence[Any]] = field(default_factory=dict)
-    """For a store without an order: the first reader of a part calls `setdefault` to choose."""
+    """What the first reader of a part has chosen with `setdefault`, such as the keys to read."""
 
 
 class DatasetReader(Connection):

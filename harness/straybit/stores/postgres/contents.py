@@ -96,6 +96,8 @@ def read_table(ask: _Ask, dataset: Dataset, sample: Sample) -> Parts:
     table = _Table(*rows[0])
     if table.is_unlogged and table.is_on_standby:
         return {}
+    (first_key,) = sample.keys.setdefault(UNSHARDED, [table.key_columns])
+    table = table._replace(key_columns=table.key_columns or first_key)  # a restore may lack it
     try:
         return {UNSHARDED: _read_rows(ask, table, sample)}
     except NoTableError:

@@ -11,7 +11,7 @@ esac
 from_conda "$family-server=$version" "$family-server" "$family-cli"
 ln -s "$family-server" "root/usr/local/bin/$family-sentinel"
 add "$(command -v getent)" "$(command -v setpriv)"
-with_busybox chown cp cut grep hostname id mkdir sed
+with_busybox chown cp cut grep hostname id mkdir mv sed
 echo "$family:x:999:1000::/data:/bin/sh" >>root/etc/passwd
 echo "$family:x:1000:" >root/etc/group
 

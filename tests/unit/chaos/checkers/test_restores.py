@@ -145,10 +145,10 @@ def test_the_limit_of_the_loss_must_be_within_reach():
         check_lost_time(history_of(range(4)), 6)
 
 
-def test_a_doubt_names_the_interruption():
-    """The script has probably hidden a failure, but it may also save only the user's tables."""
+def test_an_interrupted_backup_that_brings_nothing_back_fails():
+    """The user's only table is empty, so nothing but straybit's writes could show that."""
     history = history_of([], own_data=(OWN_DATA,), own_losses=0, interruption="its disk was full")
-    assert "reported a success, although its disk was full" in RestoreFindings(history).doubt
+    assert "none of the 10 acknowledged writes is back" in RestoreFindings(history).harm[0]
 
 
 def test_a_restore_says_what_it_has_lost_and_what_it_has_not_shown():

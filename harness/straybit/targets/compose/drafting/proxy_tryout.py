@@ -58,6 +58,8 @@ class ProxyTryout:
         self._driver = driver_for(driven.settings.kind)
         self._keys = (make_key(0, number) for number in itertools.count())
         self._known_keys: list[str] = []
+        self._fluent: set[tuple[str, int]] = set()
+        """The ports that speak the protocol. MaxScale blocks a host after ten wrong passwords."""
 
     def add_to(self, tried: TriedStore) -> TriedStore:
         """Return the store with its `proxies`, and with a line for each that is left out."""
@@ -122,8 +124,9 @@ class ProxyTryout:
 
     def _try_port(self, service: str, number: int) -> _Port | None:
         node = self._driven.node_behind(service, number)
-        if not self._speaks_protocol(node):
+        if (service, number) not in self._fluent and not self._speaks_protocol(node):
             return None
+        self._fluent.add((service, number))
         try:
             with self._connect(node) as driver:
                 if isinstance(driver, BatchReader) and not driver.read(self._known_keys):

@@ -65,3 +65,17 @@ def test_a_variable_with_a_value_is_the_users_own(key, command, refused):
     """That holds only if the command also has each variable that straybit fills in."""
     mistakes = find_single_dollars({"x-straybit": {key: {"db": command}}}, ["KEY", "VALUE"])
     assert mistakes == ([SingleDollar(key, "db", refused)] if refused else [])
+
+
+@pytest.mark.parametrize(
+    ("command", "variables"),
+    [
+        ("rm -rf /backups/$f ${day}", ("f", "day")),
+        ("rm -rf /backups/$$f $HOME ${keep:-7}", ()),
+    ],
+)
+def test_a_backup_has_no_variable_without_a_value(command, variables):
+    """Its script would remove all backups instead of one."""
+    source = {"x-straybit": {"backups": {"db": {"backup": {"job": command}, "restore": "true"}}}}
+    expected = [SingleDollar("backup", "backups.db", variables)] * bool(variables)
+    assert find_single_dollars(source, ["HOME"]) == expected

@@ -1,8 +1,8 @@
 """The suite and the description that `straybit init --file` drafts."""
 
 import ast
+import dataclasses
 import re
-import subprocess
 from dataclasses import replace
 
 import pytest
@@ -10,7 +10,6 @@ from ruamel.yaml import YAML
 
 from straybit.chaos.history.survey import Dataset, NodeSurvey, StoreSurvey
 from straybit.engine.capture.messages import CapturedMessage
-from straybit.stores.catalog import facts_for
 from straybit.stores.roles import match_roles
 from straybit.targets.compose.description.description import Description, S3Settings
 from straybit.targets.compose.description.stores import parse_store
@@ -20,6 +19,7 @@ from straybit.targets.compose.drafting.draft import SuiteDraft
 from straybit.targets.compose.drafting.risks import list_risks
 from straybit.targets.compose.drafting.seen import (
     SeenApplication,
+    SuggestedBackup,
     TriedCaller,
     TriedCommand,
     TriedEndpoint,
@@ -544,30 +544,34 @@ def functions_in(source):
     return [node.name for node in ast.parse(source).body if isinstance(node, ast.FunctionDef)]
 
 
-@pytest.mark.parametrize(
-    ("kind", "program"),
-    [
-        ("postgres", "postgres"),
-        ("mysql", "mysqld"),
-        ("redis", "redis-server *:1"),
-        ("mongodb", "mongod"),
-        ("etcd", "etcd"),
-        ("consul", "consul agent"),
-    ],
-)
-def test_the_usual_backup_is_a_comment(kind, program):
-    """Without the `#`, compose turns these lines into the store's own commands."""
-    drafts = Drafts({}, programs={"a": program}, stores=[tried(kind, "a")])
+def draft_backup(suggestion):
+    store = dataclasses.replace(tried("etcd", "a"), backup=suggestion)
+    return Drafts({}, programs={"a": "etcd"}, stores=[store])
+
+
+def test_the_usual_backup_is_a_comment():
+    """Without the `#`, compose turns these lines into the suggested commands."""
+    drafts = draft_backup(SuggestedBackup(backup="save $A\nmv", restore_files={"a": "load $B"}))
     assert "backups" not in YAML(typ="safe").load(drafts.description)["x-straybit"]
     assert drafts.blanks == []
     description = YAML(typ="safe").load(uncommented(drafts.description, "# backups:"))
-    entry = description["x-straybit"]["backups"]["a"]
-    assert entry.pop("folder") == "/backups"
-    assert entry.keys() in ({"backup", "restore"}, {"backup", "restore_files"})
-    for key, script in entry.items():
-        usual = getattr(facts_for(kind).backup, key)
-        assert script == usual.replace("$", "$$")
-        subprocess.run(["sh", "-n", "-c", usual], check=True)
+    assert description["x-straybit"]["backups"] == {
+        "a": {"folder": "/backups", "backup": "save $$A\nmv", "restore_files": {"a": "load $$B"}}
+    }
+
+
+def test_commands_that_do_not_fit_are_left_out():
+    """The comment says why."""
+    description = draft_backup(SuggestedBackup(why_none="its settings are in a file")).description
+    assert "The usual commands do not fit a: its settings are in a file." in description
+    assert "etcdctl" not in description
+
+
+def test_a_backup_of_everything_covers_each_store():
+    """None is left as a comment."""
+    drafts = postgres_pair(backed_up=["everything"])
+    assert '\n    with cluster.trial(Disaster("everything"))' in drafts.tests
+    assert "No test of a backup" not in drafts.omissions
 
 
 def test_the_tests_of_a_backup_wait_for_its_commands():
