@@ -48,7 +48,7 @@ def test_the_fate_of_a_file_in_a_new_container(path, states, fate, is_proven):
         resting = history.add(census({path: state} if state else {}))
     after = Aftermath(files={path: states[2]}, digests={}, discarded={LAYER}, began=TRIAL)
     fates = resting.find_fates(after)
-    assert (fates.get(path), bool(resting.prove_alone(fates))) == (fate, is_proven)
+    assert (fates.get(path), bool(resting.prove_alone(fates, after))) == (fate, is_proven)
 
 
 @pytest.mark.parametrize(
