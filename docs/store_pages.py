@@ -276,7 +276,7 @@ def sentence(text: str) -> str:
 def describe_weakness(weakness: Weakness, risks: Iterable[str]) -> tuple[str, ...]:
     """Return the cells of a weakness."""
     faults = "a failover" if weakness.needs_failover else code(weakness.faults)
-    cause = sentence(weakness.cause)
+    cause = sentence(" ".join([weakness.cause, weakness.in_cluster]).strip())
     if weakness.manual:
         cause += f" [Documented]({weakness.manual})."
     harm = f"{' or '.join(risks)} after {faults}"

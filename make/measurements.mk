@@ -6,10 +6,15 @@ SAMPLE ?= 1000
 LANES ?= 2
 
 ### Measurements
-.PHONY: compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
+.PHONY: public-images compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
 .PHONY: bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
 compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md, row by row; STORE names the rows; run it under .ci/engine
 	$(BIN)/python benchmarks/matrix.py $(STORE)
+
+PUBLIC_STORES := $(or $(STORE),consul elasticsearch etcd kafka minio mongodb mysql nats opensearch postgres rabbitmq redis)
+PUBLIC_TESTS := $(PUBLIC_STORES:%=tests/stores/%/test_live.py) $(if $(filter redis,$(PUBLIC_STORES)),tests/stores/redis/test_quickstart.py)
+public-images: image $(VENV)/.dev ## run the quickstart and the stores' live tests on the public images; STORE chooses; needs a Docker engine with a registry
+	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_PUBLIC_IMAGES=1 $(PYTEST) $(PUBLIC_TESTS) $(PYTEST_ARGS)
 
 findings: $(VENV)/.dev ## repeat the other results of docs/results on real stores; PYTEST_ARGS="-k NAME" picks some; run it under .ci/engine
 	$(BIN)/pytest benchmarks/findings $(PYTEST_ARGS)

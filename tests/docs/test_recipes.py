@@ -213,6 +213,16 @@ def test_a_recipe_splits_the_suite_and_merges_it(commands, total, index, tmp_pat
         assert (tmp_path / recipe["report"]["artifacts"]["reports"]["junit"]).is_file()
 
 
+def test_the_workflow_for_public_images_has_each_store_of_the_command(tmp_path):
+    """It is valid, and each of them has a public image."""
+    path = ROOT / ".github" / "workflows" / "public-images.yml"
+    call(f"check-jsonschema --builtin-schema vendor.github-workflows {path}", tmp_path)
+    stores = YAML(typ="safe").load(path)["jobs"]["public-images"]["strategy"]["matrix"]["store"]
+    assert f"$(STORE),{' '.join(stores)})" in (ROOT / "make" / "measurements.mk").read_text()
+    lines = (ROOT / "tests" / "stores" / "public-images.txt").read_text().splitlines()
+    assert set(stores) <= {line.split()[0] for line in lines}
+
+
 def test_the_projects_workflow_runs_the_first_commands_of_the_readme(tmp_path):
     """It is valid, and runs them on Linux and on macOS."""
     path = ROOT / ".github" / "workflows" / "readme.yml"

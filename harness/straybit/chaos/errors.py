@@ -5,6 +5,7 @@ A trial *fails* if an expectation was not met. It ends with an *error* if it pro
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import Enum, auto
 from types import FrameType, TracebackType
 
@@ -46,12 +47,15 @@ class TrialFailed(_TrialError, AssertionError):
     """An end of the message that must stay last, such as a test to copy."""
     advice = ""
     """The paragraph that `add_advice` has added."""
+    advice_lines: Sequence[str] = ()
+    """The same, of which the causes and remedies have types of their own."""
     outcome_line: str | None = None
     """A line of the message that only names the outcome, which a plainer one may replace."""
 
-    def add_advice(self, advice: str) -> None:
+    def add_advice(self, *lines: str) -> None:
         """Add a paragraph to the message."""
-        self.advice = advice
+        self.advice_lines = lines
+        self.advice = advice = "\n".join(lines)
         paragraphs = [str(self).removesuffix(self.appendix).rstrip(), advice, self.appendix]
         self.args = ("\n\n".join(filter(None, paragraphs)),)
 

@@ -37,8 +37,8 @@ SETTINGS = "pytest.ini"
 DESCRIPTION = "straybit.yaml"
 _SETTINGS_TEXT = """\
 [pytest]
-# -v names each test, and quotes what detected its fault; -ra says why a test was skipped.
-addopts = -v -ra
+# -v names each test, and quotes what detected its fault. With -rN, straybit's answer comes last.
+addopts = -v -rN
 straybit_target = {target}
 # Derive these from your clients' timeouts.
 straybit_budgets = detected=2s,recovered={recovered_s}s

@@ -24,6 +24,8 @@ class AttemptSummary(msgspec.Struct, frozen=True, kw_only=True):
     saw_harm: bool = False
     has_unread_data: bool = False
     faults: tuple[str, ...] = ()
+    phrases: tuple[str, ...] = ()
+    """The faults of each trial in words, such as `the kill of db`."""
     data: str = ""
     recovery: str = ""
     harms: tuple[str, ...] = ()

@@ -188,6 +188,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `has_no_data` means that the whole application had nothing of its own to lose.
     `promises` are those about messages.
     `harmed_stores` are those with lost or wrong data, if there were several stores.
+    `emptied_caches` are the stores with `cache` that have lost writes.
     `lost_s` is how many seconds of writes the restore of a backup has lost.
     """
 
@@ -206,6 +207,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     isolation: tuple[IsolationCheck, ...] = ()
     own_intact: int = 0
     has_no_data: bool = False
+    emptied_caches: tuple[str, ...] = ()
 
     @property
     def was_read(self) -> bool:

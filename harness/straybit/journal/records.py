@@ -373,6 +373,22 @@ class SourceExcerpt(msgspec.Struct, frozen=True, kw_only=True):
     code: tuple[str, ...] = ()
 
 
+class Explanation(msgspec.Struct, frozen=True):
+    """The line of one cause, and those of its remedy, if one is known. `key` identifies it."""
+
+    key: str
+    cause: str
+    remedy: str = ""
+
+
+class Finding(msgspec.Struct, frozen=True, kw_only=True):
+    """The failure of a trial, for the short answer of a run. `risks` are the kinds of harm."""
+
+    sentence: str
+    risks: tuple[str, ...] = ()
+    explanations: tuple[Explanation, ...] = ()
+
+
 class PytestResult(msgspec.Struct, frozen=True, kw_only=True):
     """One result that pytest counts. A test that passes and then fails to tear down has two.
 
@@ -384,6 +400,7 @@ class PytestResult(msgspec.Struct, frozen=True, kw_only=True):
     message: str = ""
     traceback: str = ""
     source: SourceExcerpt | None = None
+    finding: Finding | None = None
 
 
 class SpanKind(StrEnum):
@@ -453,6 +470,8 @@ class SuiteTest(JournalRecord, frozen=True, kw_only=True):
     """The folder with the logs of its cluster, relative to the report."""
     not_tested: tuple[str, ...] = ()
     """The gaps of the run that no earlier test has named."""
+    not_applicable: tuple[str, ...] = ()
+    """Likewise, the tests that could never apply to this system."""
     repeat_of: str = ""
     """Its id without the number of the repetition, if pytest-repeat has added one."""
     summary: AttemptSummary | None = None

@@ -34,11 +34,12 @@ from straybit.pytest_plugin.reports import (
 )
 from straybit.pytest_plugin.suite_target import locate_target
 from straybit.pytest_plugin.termination import TerminationHandler
-from straybit.quoting import gate
 from straybit.quoting.gate import quote_command
+from straybit.report.console.answer import render_answer
 from straybit.report.console.summary import RunSummary
 from straybit.report.pytest_run import delete_old_logs
 from straybit.report.storm.spool import StormSpool, delete_spools
+from straybit.report.suite.answer import find_answer
 from straybit.report.suite.items import message_of
 from straybit.report.suite.story import ReportedTest
 from straybit.report.suite.writer import SuiteJournal
@@ -222,7 +223,7 @@ class SuiteRecorder:
             replace_file(path, text.encode(errors="surrogateescape"))
 
     def print_summary(self, terminal: pytest.TerminalReporter) -> None:
-        """Print a sentence for each test, the table, and the report's path."""
+        """Print a sentence for each test, the table, the short answer, and the report's path."""
         if self._unread:
             terminal.write_line(
                 f"straybit: flips that were acknowledged but may not have been read: {self._unread}"
@@ -234,10 +235,10 @@ class SuiteRecorder:
             terminal.section("straybit")
         for line in lines:
             terminal.write_line(line)
-        if self._journal.not_tested:
-            terminal.write_line("Not tested:", yellow=True)
-        for gap in self._journal.not_tested:
-            terminal.write_line(f"  {gate.quote(gap)}")
+        is_complete = self._config.getoption("verbose", 0) > 1
+        answer = find_answer(tests, list(self._journal.not_tested), is_complete=is_complete)
+        for text, is_heading in render_answer(answer, width=width):
+            terminal.write_line(text, bold=is_heading)
         if self._kept_logs:
             terminal.write_line(f"straybit: logs: {os.path.commonpath(self._kept_logs)}")
         for line in self._last_lines:

@@ -314,13 +314,14 @@ def describe_item(item: pytest.Item) -> ReportedTest:
         earlier_summaries=test.earlier_summaries,
         kept_logs=str(test.kept_logs or ""),
         untested=dict(test.untested),
-        not_tested=(*test.find_gaps(), *_declared_gaps(item)),
+        not_tested=(*test.find_gaps(), *_declared(item, "straybit_not_tested")),
+        not_applicable=tuple(_declared(item, "straybit_not_applicable")),
     )
 
 
-def _declared_gaps(item: pytest.Item) -> list[str]:
-    """Return the lines of `straybit_not_tested` in a test's module, which `init` drafts."""
-    lines = getattr(getattr(item, "module", None), "straybit_not_tested", None) or []
+def _declared(item: pytest.Item, name: str) -> list[str]:
+    """Return the lines of a list in a test's module, which `init` drafts."""
+    lines = getattr(getattr(item, "module", None), name, None) or []
     return list(map(str, lines if isinstance(lines, list | tuple) else [lines]))
 
 

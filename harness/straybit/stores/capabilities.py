@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Collection, Mapping
+from typing import NamedTuple
 
 from straybit.chaos.workload.connections.connection import Connection
 from straybit.stores.references import LoginSource
@@ -31,6 +32,21 @@ class CandidacyQuery(Connection):
     @abstractmethod
     def require_candidacy(self) -> None:
         """Raise OSError if the node is set up never to lead."""
+
+
+class CacheSign(NamedTuple):
+    """A clause on why a store may be a cache. Only its own setting makes that certain."""
+
+    reason: str
+    is_certain: bool = False
+
+
+class CacheQuery(Connection):
+    """For `init`, in a store that is often a cache."""
+
+    @abstractmethod
+    def find_cache_sign(self) -> CacheSign | None:
+        """Return None if it has lasting data, and saves that."""
 
 
 class BackupStressor(Connection):

@@ -80,12 +80,14 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     only if another node has become the leader.
     `when` has a pattern for the whole value of some settings, of a node or of the description.
     Unless the survey shows that they all match on one node, the cause is at most possible.
+    `in_cluster` is a further sentence of the cause, unless the store is a single server.
     `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
     """
 
     faults: tuple[str, ...]
     risk: Risk
     cause: str
+    in_cluster: str = ""
     also: tuple[Risk, ...] = ()
     process: str = ""
     needs_failover: bool = False
@@ -190,6 +192,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
     `message_check` is the one of the `checks` that logs a wrong checksum in a routine message.
     Set `is_linearizable` only if the store documents that for its driver's defaults.
+    With `may_be_cache`, the advice after a loss names the setting `cache`.
     Set `replicates_one_log` only if all replicas of some data apply the same writes in one order.
     Raise `recovery_budget_s` if the default timers of the store need more.
     With `can_coordinate`, other stores may elect their leaders in it.
@@ -229,6 +232,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     message_check: str = ""
     is_linearizable: bool = False
     replicates_one_log: bool = False
+    may_be_cache: bool = False
     recovery_budget_s: int = RECOVERY_BUDGET_S
     can_coordinate: bool = False
     data_marker: str = ""

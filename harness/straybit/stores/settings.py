@@ -42,6 +42,7 @@ class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     `proxies` has the port for writes of each balancer or pooler in front of it, by service.
     With `check_own_data`, each trial compares the user's data, too.
     `exempt` has the names of the datasets that may be lost, with `*` for any text.
+    With `cache`, it may lose any of its data, but must not change any.
     With `skip`, it is left untested.
     """
 
@@ -58,6 +59,7 @@ class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     proxies: dict[str, Port] = {}
     check_own_data: bool = False
     exempt: tuple[str, ...] = ()
+    cache: bool = False
     skip: bool = False
 
     default_port: ClassVar[int]

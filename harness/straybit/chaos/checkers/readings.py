@@ -128,8 +128,16 @@ class StoreLog:
         readings = (reads for by_number in self._reads.values() for reads in by_number.values())
         return [read for reads in readings for read in reads if read.repeats is not None]
 
+    @cached_property
+    def has_left_baseline(self) -> bool:
+        """Whether anything was read after the first writes, which even a cache must show."""
+        readings = (reads for by_number in self._reads.values() for reads in by_number.values())
+        return any(reads[0].stage is not TrialStage.BASELINE for reads in readings)
+
     def may_have_expired(self, key: str, at: float) -> bool:
         """Return whether the store need not have a key at that time."""
+        if self.layout.is_cache and self.has_left_baseline:
+            return True
         keeps_s = self.layout.keeps_data_s
         return keeps_s is not None and at >= self.puts[key].began + keeps_s
 

@@ -269,6 +269,8 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     """The reason for each kind of operation that did not work alone, and for each node."""
     keeps_data_s: float | None = None
     """The age at which a write may expire."""
+    is_cache: bool = False
+    """Whether the user lets it lose any write."""
     first_event: int = 0
     """Writes that were invoked before this are from an earlier trial."""
     owed_until: int | None = None

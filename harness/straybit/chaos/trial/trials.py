@@ -152,7 +152,7 @@ class Trials(SharedState):
                 continue
             needs_advice = self.gives_advice or self.accepted
             if needs_advice and (lines := list(advise(candidate, self.system, self.accepted))):
-                candidate.add_advice("\n".join(lines))
+                candidate.add_advice(*lines)
             return candidate
         return None
 

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError, TrialFailed
+from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.chaos.trial.acceptance import history_behind, risks_behind
+from straybit.journal.records import Explanation, Finding
 from straybit.report.console.harm import summarize_harm
 
 
@@ -20,3 +26,26 @@ def explain_error(error: BaseException) -> str:
         details = [line for line in str(error).splitlines() if line != error.outcome_line]
         return "\n".join([f"{headline}.", *details])
     return str(error)
+
+
+def describe_finding(failure: TrialFailed) -> Finding:
+    """Return what the short answer of a run says about a failure."""
+    return Finding(
+        sentence=explain_error(failure).partition("\n")[0],
+        risks=tuple(map(str, risks_behind(failure))),
+        explanations=_find_explanations(failure.advice_lines),
+    )
+
+
+def _find_explanations(lines: Iterable[str]) -> tuple[Explanation, ...]:
+    """Return each cause among some lines of advice. Neighbouring causes may share a remedy."""
+    explanations: list[Explanation] = []
+    for line in lines:
+        if isinstance(line, CauseLine):
+            explanations.append(Explanation(line.text, str(line)))
+        elif isinstance(line, RemedyLine) and explanations and not explanations[-1].remedy:
+            explanations[-1] = replace(explanations[-1], remedy=str(line))
+        elif isinstance(line, AsideLine) and explanations:
+            remedy = f"{explanations[-1].remedy}\n{line}".lstrip("\n")
+            explanations[-1] = replace(explanations[-1], remedy=remedy)
+    return tuple(explanations)

@@ -26,6 +26,7 @@ def notes_on_isolation(checks: Iterable[DataCheck]) -> Iterator[str]:
             names[isolation.store, isolation.level, case.prevented_by].append(case.title)
     for (store, level, remedy), titles in names.items():
         yield (
-            f"in {store}, the transactions showed {join_phrases(titles)}. "
-            f"The level {level} allows that, and {remedy or 'no level of this store'} prevents it"
+            f"in {store}, the level {level} allows {join_phrases(titles)}, as straybit's own test "
+            f"transactions showed. None of your data was involved. If your application must not "
+            f"see that, {remedy or 'no level of this store'} prevents it"
         )

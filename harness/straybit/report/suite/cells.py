@@ -26,6 +26,7 @@ from straybit.report.suite.story import ReportedTest
 from straybit.report.suite.wording import in_stores
 
 UNKNOWN = "-"
+INTACT = "intact"
 NOT_CHECKED = "not checked"
 
 _SEE_REPORT = "see the report"
@@ -38,6 +39,8 @@ def summarize_attempt(test: ReportedTest, status: str) -> AttemptSummary | None:
         return None
     faults = [kind for account in test.accounts for kind in account.kinds]
     faults += ["Storm" for _ in test.storms]
+    phrases = [account.faults for account in test.accounts if not account.is_repair]
+    phrases += ["a storm of random faults" for _ in test.storms]
     has_verdict = status != ERROR and all(account.has_verdict for account in test.accounts)
     has_verdict &= not any(storm.was_interrupted for storm in test.storms)
     counts = WriteCounts.of([*test.data, *checks_of(test.storms)], each_once=bool(test.storms))
@@ -49,6 +52,7 @@ def summarize_attempt(test: ReportedTest, status: str) -> AttemptSummary | None:
         saw_harm=bool(harms or _risks_of(test)),
         has_unread_data=any(account.has_unread_data for account in test.accounts),
         faults=tuple(dict.fromkeys(faults)),
+        phrases=tuple(dict.fromkeys(filter(None, phrases))),
         data=_describe_harm(test, counts) or unharmed,
         recovery=_describe_recovery(test) if has_verdict else UNKNOWN,
         harms=harms,
@@ -171,8 +175,10 @@ def _describe_intact(test: ReportedTest, counts: WriteCounts) -> str:
     if test.data and all(check.has_no_data for check in test.data):
         return "no data yet"
     if not counts.intact:
-        return "intact" if any(check.own_intact for check in test.data) else NOT_CHECKED
-    return "partly checked" if counts.unchecked else "intact"
+        return INTACT if any(check.own_intact for check in test.data) else NOT_CHECKED
+    if caches := [name for check in test.data for name in check.emptied_caches]:
+        return f"lost only{in_stores(caches)}, a cache"
+    return "partly checked" if counts.unchecked else INTACT
 
 
 def _slowest_recovery_s(test: ReportedTest) -> float | None:

@@ -21,7 +21,7 @@ from straybit.journal.records import PytestResult, SourceExcerpt
 from straybit.journal.storms import StormRecord
 from straybit.quoting import gate
 from straybit.quoting.excerpts import remove_colours, whole_words
-from straybit.report.console.failure import explain_error
+from straybit.report.console.failure import describe_finding, explain_error
 from straybit.report.ids import explain_ids
 from straybit.report.storm.summary import without_printed_test
 from straybit_faults.flip import FlipIdError
@@ -70,7 +70,10 @@ def describe_failure(
         message = message_of(report)
         traceback = _clean(report.longreprtext)[-MAX_TRACEBACK_LENGTH:]
     source = _failing_source(item, excinfo)
-    return PytestResult(status=report.outcome, message=message, traceback=traceback, source=source)
+    finding = describe_finding(excinfo.value) if isinstance(excinfo.value, TrialFailed) else None
+    return PytestResult(
+        status=report.outcome, message=message, traceback=traceback, source=source, finding=finding
+    )
 
 
 def sentence_of(call: pytest.CallInfo[None], failure: PytestResult) -> str:

@@ -58,6 +58,7 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     """The services that no test of its target can hit, each with the reason."""
     not_tested: tuple[str, ...] = ()
     """What its module and its target say is not tested."""
+    not_applicable: tuple[str, ...] = ()
 
 
 def records_of(trials: Sequence[Trial]) -> dict[Trial, records.Trial]:

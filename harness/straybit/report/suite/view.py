@@ -14,6 +14,7 @@ from straybit.journal.result import RunResult
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.storm.spans import slowest_recoveries
 from straybit.report.storm.summary import checks_of
+from straybit.report.suite.answer import Answer, find_answer, is_about_users_system
 from straybit.report.suite.entry import SuiteEntry
 from straybit.report.suite.gaps import merge_gaps
 from straybit.report.suite.lanes import WriteCounts, notes_on_data
@@ -116,6 +117,17 @@ class SuiteView:
     def not_tested(self) -> list[str]:
         """A line for each gap."""
         return merge_gaps(self.result)
+
+    @property
+    def not_applicable(self) -> list[str]:
+        """A line for each test that could never apply."""
+        return list(dict.fromkeys(line for one in self.result.tests for line in one.not_applicable))
+
+    @property
+    def answer(self) -> Answer | None:
+        """The short answer, if the run has tested a user's system."""
+        tests = self.result.tests
+        return find_answer(tests, self.not_tested) if is_about_users_system(tests) else None
 
     @property
     def notes(self) -> list[str]:

@@ -43,6 +43,7 @@ class SuiteJournal:
         self._trial_count = 0
         self.not_tested: dict[str, None] = {}
         """The gaps of all tests so far, in order."""
+        self._not_applicable: set[str] = set()
         self._descriptions: list[dict[str, Any]] = []
         self._error: OSError | None = None
         try:
@@ -99,6 +100,8 @@ class SuiteJournal:
         gaps = dict.fromkeys(list_gaps(test, results, name=name) if uses_straybit else ())
         new_gaps = tuple(gap for gap in gaps if gap not in self.not_tested)
         self.not_tested |= gaps
+        not_applicable = [line for line in test.not_applicable if line not in self._not_applicable]
+        self._not_applicable.update(not_applicable)
         record = records.SuiteTest(
             id=test.test,
             status=status,
@@ -119,6 +122,7 @@ class SuiteJournal:
             storms=test.storms,
             kept_logs=test.kept_logs and os.path.relpath(test.kept_logs, self._folder),
             not_tested=new_gaps,
+            not_applicable=tuple(not_applicable),
             repeat_of=repeat_of,
             summary=summarize_attempt(test, status),
             earlier_summaries=test.earlier_summaries,

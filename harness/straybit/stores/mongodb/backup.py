@@ -22,14 +22,15 @@ _MEMBER_KEYS = ("_id", "host", "arbiterOnly")
 def backup_values(config: Mapping[str, Any] | None, auth_source: str | None) -> dict[str, str]:
     """`config` is that of its replica set. Without an `auth_source`, it needs no login."""
     login = _LOGIN.format(source=shlex.quote(auth_source)) if auth_source else ""
+    common = {"login": login, "drop": "" if login else "--drop"}  # that would end its own login
     if config is None:
-        return {"login": login, "lock": _LOCK, "oplog": "", "found_set": "", "replay": ""}
+        return {**common, "lock": _LOCK, "oplog": "", "found_set": "", "replay": ""}
     members = [{key: one[key] for key in _MEMBER_KEYS if key in one} for one in config["members"]]
     script = _INITIATE.format(config=json.dumps({"_id": config["_id"], "members": members}))
     hosts = ",".join(member["host"] for member in members)
     whole_set = shlex.quote(f"{config['_id']}/{hosts}")
     return {
-        "login": login,
+        **common,
         "lock": "",
         "oplog": "--oplog",
         "found_set": _FOUND_SET.format(script=shlex.quote(script)),

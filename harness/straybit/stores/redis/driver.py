@@ -22,7 +22,14 @@ from redis.exceptions import MovedError, NoPermissionError
 from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.connections.connection import RefusedError, UnmetError
 from straybit.chaos.workload.connections.limits import Limit, Unit
-from straybit.stores.capabilities import BackupPlanner, BackupStressor, LateSaver, LogDriver
+from straybit.stores.capabilities import (
+    BackupPlanner,
+    BackupStressor,
+    CacheQuery,
+    CacheSign,
+    LateSaver,
+    LogDriver,
+)
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import BATCH, KeyDriver, batches_of
 from straybit.stores.listeners import Listener
@@ -36,6 +43,7 @@ from straybit.stores.redis.contents import DatabaseReader
 from straybit.stores.redis.survey import RedisSurveyor
 from straybit.stores.references import LoginSource
 from straybit.stores.settings import Count, StoreSettings
+from straybit.stores.surveyor import OWN_PREFIX
 
 MAX_LAG_S = 2
 """A link counts as up for a minute after it was cut, but the primary sees the lag at once."""
@@ -44,6 +52,7 @@ WAIT_SHARE = 0.9
 FILLER = b"x" * 65_536
 CLIENT_BYTES = 48_000
 """The buffers of a connection, which count towards `maxmemory`."""
+CACHE_SAMPLE_KEYS = 5_000
 SLOW_SAVE_US = 1_000_000
 """How long a save takes after `prepare_backup`."""
 SHORTEST_SLEEP_US = 60
@@ -85,6 +94,7 @@ class RedisDriver(
     KeyDriver[RedisSettings, redis.Connection],
     LogDriver,
     LateSaver,
+    CacheQuery,
     BackupPlanner,
     BackupStressor,
     TextFinder,
@@ -393,6 +403,21 @@ class RedisDriver(
             "user": '--user "$STRAYBIT_USER"' if self.settings.user else "",
             "file": shlex.quote(f"{setting('dir')}/{name}"),
         }
+
+    def find_cache_sign(self) -> CacheSign | None:
+        """See CacheQuery."""
+        info = dict(re.findall(r"(?m)^(\w+):(.*)\r", self._text("INFO")))
+        if (policy := info.get("maxmemory_policy", "")).startswith("allkeys"):
+            return CacheSign(f"with `maxmemory-policy {policy}`, it may evict any key", True)
+        if info["aof_enabled"] == "0" and not self.save_folder():
+            return CacheSign("it saves nothing")
+        keys = self.ask("SCAN", 0, "COUNT", CACHE_SAMPLE_KEYS)[1]
+        own = (key for key in keys if not key.startswith(OWN_PREFIX.encode()))
+        others = (info[name] for name in info if re.fullmatch(r"db[1-9]\d*", name))
+        has_lasting_keys = any(self.ask("PTTL", key) == -1 for key in own) or not all(
+            re.match(r"keys=(\d+),expires=\1\b", counts) for counts in others
+        )
+        return None if has_lasting_keys else CacheSign("straybit saw no key that lasts")
 
     def save_folder(self) -> str:
         """See LateSaver."""

@@ -183,7 +183,9 @@ class WriteOnceFindings(DataFindings):
         if out_of_reach := sum(ledger.out_of_reach for ledger in ledgers):
             prefix = "" if _count_within_reach(ledgers) else "no data was checked: "
             yield f"{prefix}{out_of_reach:,} of the acknowledged writes could not be read"
-        if expired := sum(ledger.expired for ledger in ledgers):
+        for ledger in self._emptied_caches:
+            yield f"{ledger.store} has lost {ledger.expired:,} writes, as a cache may"
+        if expired := sum(one.expired for one in ledgers if one not in self._emptied_caches):
             yield f"{expired:,} older writes had expired, and were not checked"
         for layout in self.layouts:
             if layout.why_stopped:
@@ -198,6 +200,11 @@ class WriteOnceFindings(DataFindings):
             for node, error in ledger.unreadable.items():
                 yield f"{node} was not read: {error}"
 
+    @property
+    def _emptied_caches(self) -> list[LedgerFindings]:
+        stores = zip(self.layouts, self.ledgers, strict=True)
+        return [ledger for layout, ledger in stores if layout.is_cache and ledger.expired]
+
     def find_gaps(self) -> dict[str, str]:
         """See DataFindings."""
         gaps = {}
@@ -210,7 +217,7 @@ class WriteOnceFindings(DataFindings):
                 gaps["a full load"] = layout.why_light
             for node, error in ledger.unreadable.items():
                 gaps[f"reads through {node}"] = error
-            if ledger.expired:
+            if ledger.expired and not layout.is_cache:
                 gaps["older writes"] = EXPIRED
         return gaps
 
@@ -226,6 +233,7 @@ class WriteOnceFindings(DataFindings):
             intact=len(intact),
             lanes=draw_lanes(stores, start=history.start, zero=context.zero),
             repeated=repeated,
+            emptied_caches=tuple(ledger.store for ledger in self._emptied_caches),
             was_outage=any(has_every_write_failed(history, log) for log in self._logs),
         )
 

@@ -128,7 +128,8 @@ class OwnDataFindings(DataFindings):
         doubts = [*self._describe_doubts(), *self._describe_unread()]
         doubts += [line for one in checks for line in describe_warnings(one)]
         doubts += [line for one in checks for line in _describe_objects(one)]
-        has_read_stores = all(survey.name in amounts for survey in self.history.surveys)
+        caches = {layout.name for layout in self.history.workloads if layout.is_cache}
+        has_read_stores = {one.name for one in self.history.surveys} <= {*amounts, *caches}
         is_empty = has_read_stores and lacks_data(checks) and not self.proven
         return msgspec.structs.replace(
             check,
@@ -224,7 +225,7 @@ def describe_unchecked(history: TrialHistory) -> str:
     """A store may keep the workload's table, and lose one with other settings."""
     is_model = history.traits.is_shared
     checked = {check.store for check in history.own_data}
-    layouts = (one for one in history.usual_layouts if not one.is_application)
+    layouts = (one for one in history.usual_layouts if not (one.is_application or one.is_cache))
     stores = [one for one in layouts if one.name not in checked]
     unwatched = [one.name for one in stores if set(one.readers).isdisjoint(history.compared)]
     if is_model or not unwatched:

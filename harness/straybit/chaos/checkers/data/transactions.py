@@ -82,7 +82,7 @@ class TransactionFindings(DataFindings):
 
     def _tell(self, store: _Checked, cases: Sequence[Case], promise: str) -> str:
         worst, *others = cases
-        headline = f"the transactions showed {worst.anomaly}, {promise}"
+        headline = f"straybit's own transactions showed {worst.anomaly}, {promise}"
         lines = [about_store(self.history, store.layout.name, headline)]
         lines += [f"  {line}" for line in self._explain(worst).sentences()]
         if worst.anomaly is Anomaly.LOST_APPEND:
@@ -106,7 +106,7 @@ class TransactionFindings(DataFindings):
         """See DataFindings."""
         if risk is Risk.LOST_WRITES:
             return "transactions that had been committed were missing"
-        return "transactions broke the promise of their isolation level"
+        return "straybit's own transactions broke the promise of their isolation level"
 
     def wrong_nodes(self) -> list[str]:
         """See DataFindings."""

@@ -142,7 +142,7 @@ def check_keys(store: HotKeyLog) -> KeyFindings:
     for log in store.keys.values():
         if invented := next((read for read in log.gets if not log.was_written(read)), None):
             findings.harm.setdefault(Harm.INVENTED, []).append(explain_read(log, invented))
-        elif log.writes and store.layout.last_audit is not None:
+        elif log.writes and store.layout.last_audit is not None and not store.layout.is_cache:
             _KeyAudit(log, store.layout).add_to(findings)
     return findings
 

@@ -109,6 +109,7 @@ class Store:
     """Whether values may be large, and need not be text."""
     takes_long_values: bool = False
     """Whether a value may be a text of several kilobytes, which reads return whole."""
+    is_cache: bool = False
     replicates_one_log: bool = False
     """Whether its replicas apply the same writes, even those that were never acknowledged."""
     log: ReplicationLog | None = None

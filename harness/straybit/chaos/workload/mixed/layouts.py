@@ -28,6 +28,7 @@ def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:
             readers=readers,
             server_count=store.server_count,
             keeps_data_s=store.keeps_data_s,
+            is_cache=store.is_cache,
             left_out={f"reads through {node}": "it did not show every key" for node in unread},
         )
         for readers, writers in groups.items()

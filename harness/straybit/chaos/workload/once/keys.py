@@ -52,6 +52,7 @@ class UniqueKeys(UniqueValues):
             replicas=tuple(sorted(path.replicas)),
             holders=path.holders,
             keeps_data_s=store.keeps_data_s,
+            is_cache=store.is_cache,
             reads_own_copies=path.read is Kind.SCAN,
             first_event=next_event(),
             replicates_one_log=store.replicates_one_log,

@@ -67,6 +67,8 @@ _PROXIES_PURPOSE = "Some writes go through these ports. Remove one that is only 
 _OWN_DATA_PURPOSE = (
     "Reads your data before and after each trial. To leave a cache out: exempt: [NAME]"
 )
+_CACHE_PURPOSE = "So it may lose its data, but your application must work again."
+_MAYBE_CACHE = "An idle queue looks the same. If it may lose its data, remove the `#` below."
 _FILES_PURPOSE = (
     "Their files and SQLite must survive each trial, and so must the rows that they do not delete "
     "themselves. To leave a folder out: {exempt: [/app/cache]}"
@@ -419,6 +421,12 @@ def _setting_lines(store: TriedStore) -> Iterator[str]:
             yield f"{name}: {{{', '.join(pairs)}}}"
         elif value not in (None, defaults[name]):
             yield f"{name}: {scalar(value)}"
+    if (sign := store.cache_sign) and sign.is_certain:
+        yield from comment(f"A cache: {sign.reason}. {_CACHE_PURPOSE}")
+        yield "cache: true"
+    elif sign:
+        yield from comment(f"A cache? {sign.reason[0].upper()}{sign.reason[1:]}. {_MAYBE_CACHE}")
+        yield "# cache: true"
 
 
 def _explain_auto(store: TriedStore, name: str) -> str:

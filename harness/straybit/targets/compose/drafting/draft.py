@@ -53,6 +53,8 @@ class SuiteDraft:
             test: [] for test in templates.ORDER
         }
         self.omissions: list[str] = []
+        self.inapplicable: list[str] = []
+        """Those of them that no change of the description would make possible."""
 
         self._add_upload()
         self._add_whole_application()
@@ -135,9 +137,10 @@ class SuiteDraft:
         return templates.NEXT_IMAGE.format(service=json.dumps(service))
 
     def _omissions_source(self) -> str:
-        texts = (json.dumps(gate.mask(line), ensure_ascii=False) for line in self.omissions)
-        lines = "".join(f"    {text},\n" for text in texts)
-        return templates.NOT_TESTED.format(lines=lines) if lines else ""
+        gaps = [line for line in self.omissions if line not in self.inapplicable]
+        return _as_list(templates.NOT_TESTED, gaps) + _as_list(
+            templates.NOT_APPLICABLE, self.inapplicable
+        )
 
     def _add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
         subject = f"{self._name_of(cluster)} {part}".strip()
@@ -148,6 +151,10 @@ class SuiteDraft:
 
     def _omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
         self.omissions.append(f"No test of {fault} for {self._name_of(cluster)}: {reason}.")
+
+    def _rule_out(self, sentence: str) -> None:
+        self.omissions.append(sentence)
+        self.inapplicable.append(sentence)
 
     def _name_of(self, cluster: SeenCluster) -> str:
         return self._description.group_of(cluster.services) or ", ".join(cluster.services)
@@ -269,7 +276,7 @@ class SuiteDraft:
             outages[templates.KILL_TEST] = {"fault": "Kill(node)", "wait": wait}
 
         if is_alone:
-            self._omit("a partition", cluster, "it has no peers")
+            self._rule_out(f"No test of a partition for {self._name_of(cluster)}: it has no peers.")
         elif service_of(victim) in seen.checked_callers and not seen.description.traffic:
             self._omit("a partition", cluster, "only `traffic` is sure to notice that")
         elif failover and fails_over:
@@ -479,7 +486,7 @@ class SuiteDraft:
         seen = self._seen
         service = seen.balancer or next(iter(seen.s3), None)
         if service is None:
-            self.omissions.append("No test of MD5: no published port answered like an S3 server.")
+            self._rule_out("No test of MD5: no published port answered like an S3 server.")
             return
         if seen.balancer:
             fault = f'FaultyBalancer("{service}")'
@@ -536,6 +543,12 @@ class SuiteDraft:
             self._omit(fault, cluster, "no entry of `groups` has these services")
         else:
             self._add(templates.WRITE_TEST, cluster, group=group, expectation=_NO_KNOWN_LINE)
+
+
+def _as_list(template: str, sentences: Sequence[str]) -> str:
+    texts = (json.dumps(gate.mask(line), ensure_ascii=False) for line in sentences)
+    lines = "".join(f"    {text},\n" for text in texts)
+    return template.format(lines=lines) if lines else ""
 
 
 def _why_no_full_copy(seen: SeenApplication, cluster: SeenCluster) -> str:

@@ -106,6 +106,7 @@ class DriverTryout:
             candidates=driven.count_candidates(),
             why_no_copy_test=driven.why_no_copy_test(),
             backup=suggest_backup(driven, self._services),
+            cache_sign=driven.find_cache_sign(),
         )
 
     def try_proxies(self, tried: TriedStore, neighbours: Neighbours) -> TriedStore:

@@ -9,6 +9,7 @@ from functools import cached_property
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.engine.capture.messages import CapturedMessage
+from straybit.stores.capabilities import CacheSign
 from straybit.stores.facts import FailoverMode, KnownStore, StoreRole
 from straybit.stores.roles import RoleMatch, has_process
 from straybit.stores.settings import StoreSettings
@@ -69,6 +70,7 @@ class TriedStore:
     """Whether a server has answered that its cluster is not ready."""
     survey: StoreSurvey | None = None
     backup: SuggestedBackup = UNTRIED_BACKUP
+    cache_sign: CacheSign | None = None
     fronts: Sequence[str] = ()
     """The other services that speak its protocol."""
     unused_proxies: Sequence[str] = ()

@@ -11,6 +11,11 @@ NOT_TESTED = """
 straybit_not_tested = [
 {lines}]
 """
+NOT_APPLICABLE = """
+# These could never apply here, so only the report lists them.
+straybit_not_applicable = [
+{lines}]
+"""
 MD5_TEST = """
 def test_md5_rejects_a_changed_upload{suffix}(cluster):
     fault = {fault}

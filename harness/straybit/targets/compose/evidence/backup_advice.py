@@ -11,6 +11,7 @@ from straybit.chaos.checkers.data.restore import RestoreFindings
 from straybit.chaos.checkers.own_data import DatasetHarm
 from straybit.chaos.checkers.restores import Restore, find_restores
 from straybit.chaos.durations import format_duration
+from straybit.chaos.history.advice import CauseLine, RemedyLine, possible_cause
 from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
@@ -25,7 +26,7 @@ _FAIL_LOUDLY = (
 )
 
 
-_Cause = tuple[str, str]
+_Cause = tuple[CauseLine, str]
 """A sentence, and its remedy."""
 _FindFacts = Callable[[Sequence[str]], BackupFacts | None]
 """Returns those of the software on some nodes."""
@@ -51,7 +52,7 @@ def explain_restore(
 
 def _explain(cause: _Cause) -> Iterator[str]:
     yield cause[0]
-    yield f"To prevent it: {cause[1]}"
+    yield RemedyLine(cause[1])
 
 
 def _snapshot_advice(restore: Restore, find_facts: _FindFacts) -> str:
@@ -72,15 +73,15 @@ def _diagnose_backup(
     )
     if backup.interruption and not (is_complete or has_only_own_data):
         cause = f"the backup reported a success, although {backup.interruption}."
-        yield f"Likely cause: {cause}", _FAIL_LOUDLY
+        yield CauseLine(cause), _FAIL_LOUDLY
     for restore in stores:
         if restore.holes:
             cause = "the backup read parts of the data at different times."
-            yield f"Likely cause: {cause}", _snapshot_advice(restore, find_facts)
+            yield CauseLine(cause), _snapshot_advice(restore, find_facts)
         if _is_old(restore):
             yield _diagnose_age(restore, find_facts(restore.log.layout.writers))
     if not has_any_write and backup.folder and not backup.folder.new_files:
-        yield "Likely cause: the backup failed, and did not say so.", _FAIL_LOUDLY
+        yield CauseLine("the backup failed, and did not say so."), _FAIL_LOUDLY
 
 
 def _is_old(restore: Restore) -> bool:
@@ -107,13 +108,13 @@ def _explain_omissions(
 def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> _Cause:
     if any(change.damage for change in check.changes):
         return (
-            "Likely cause: the backup has copied a database of SQLite while it was written.",
+            CauseLine("the backup has copied a database of SQLite while it was written."),
             "take it with `sqlite3 FILE '.backup COPY'`, or with `VACUUM INTO`.",
         )
     proven = [one for one in check.files.folders if one.evidence] if check.files else []
     if proven and all(folder.is_recent for folder in proven):
         return (
-            f"Likely cause: the backup has newer rows than its copy of {proven[0].folder}.",
+            CauseLine(f"the backup has newer rows than its copy of {proven[0].folder}."),
             "back up the database first, and the files after it.",
         )
     by_kind = defaultdict(list)
@@ -122,8 +123,10 @@ def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> _Ca
     names = ", ".join(map(name_datasets, by_kind.values()))
     where = f" in {check.service}" if check.service else ""
     return (
-        f"Likely cause: the backup leaves out all or part of {names}{where}, "
-        "or the restore fails to load that.",
+        CauseLine(
+            f"the backup leaves out all or part of {names}{where}, "
+            "or the restore fails to load that."
+        ),
         "back up all of it, and let the restore stop at its first error.",
     )
 
@@ -133,14 +136,14 @@ def _guess(restores: Sequence[Restore], find_facts: _FindFacts) -> _Cause:
         is_application = restore.log.layout.is_application
         if restore.has_left_out_all or (is_application and restore.age_s):
             return (
-                "Possible cause: the backup leaves that data out, or a command failed unnoticed.",
+                possible_cause("the backup leaves that data out, or a command failed unnoticed."),
                 f"back up all of it. Also {_FAIL_LOUDLY}",
             )
         if not (restore.was_read or is_application):
-            cause = "Possible cause: the backup has files of different times, or lacks some."
+            cause = possible_cause("the backup has files of different times, or lacks some.")
             return cause, _snapshot_advice(restore, find_facts)
     return (
-        "Possible cause: the restore leaves out a node, or its place in the cluster.",
+        possible_cause("the restore leaves out a node, or its place in the cluster."),
         "let the commands restore every node, and connect it to the others.",
     )
 
@@ -152,8 +155,8 @@ def _diagnose_age(restore: Restore, facts: BackupFacts | None) -> _Cause:
     if lagging := [node for node in lags_s if lags_s[node] >= restore.age_s / 2]:
         evidence = f"{lagging[0]} was {format_duration(lags_s[lagging[0]])} behind"
         return (
-            f"Likely cause: {age}, as one from a lagging replica does: {evidence}.",
+            CauseLine(f"{age}, as one from a lagging replica does: {evidence}."),
             "back up the leader, or wait until the replica has caught up.",
         )
     remedy = (facts and facts.too_old) or "wait until the store has written a new snapshot."
-    return f"Likely cause: {age}, as a copy of an earlier file does.", remedy
+    return CauseLine(f"{age}, as a copy of an earlier file does."), remedy

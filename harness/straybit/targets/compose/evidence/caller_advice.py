@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from straybit.chaos.checkers.dependents import has_hit_store
 from straybit.chaos.checkers.ledger import write_logs
+from straybit.chaos.history.advice import CauseLine, RemedyLine
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import TrialHistory
 
@@ -14,10 +15,10 @@ def explain_caller(history: TrialHistory, caller: str) -> Iterator[str]:
     """Yield the lines that take the place of the store's usual causes."""
     if not has_hit_store(history):
         return
-    yield f"The store itself had recovered, so the cause is in {caller}."
+    yield CauseLine(f"The store itself had recovered, so the cause is in {caller}.", label="")
     if caller in history.dependents:
-        yield (
-            "To prevent it: after an error, let it connect again, look for the current leader, "
+        yield RemedyLine(
+            "after an error, let it connect again, look for the current leader, "
             "and renew its subscriptions."
         )
         return
@@ -25,4 +26,4 @@ def explain_caller(history: TrialHistory, caller: str) -> Iterator[str]:
     early = [write for write in writes if write.stage is TrialStage.BASELINE]
     if failed := sum(not write.is_ok for write in early):
         yield f"Even before the fault, {failed} of {len(early)} writes through it failed."
-    yield "To prevent it: let it check which node takes writes, and not only that a port is open."
+    yield RemedyLine("let it check which node takes writes, and not only that a port is open.")

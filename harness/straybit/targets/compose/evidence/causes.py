@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.leaders import Handover
 from straybit.chaos.durations import format_duration
+from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine, possible_cause
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.stores.facts import KnownStore, Weakness
 from straybit.stores.roles import has_process
@@ -16,6 +17,7 @@ from straybit.stores.weaknesses import Assessment, Presence, assess
 
 _UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
 _OF_TWO_LEADERS = (Risk.LOST_WRITES, Risk.NO_RECOVERY)
+_OF_A_LOSS = (Risk.LOST_WRITES, Risk.LOST_OLD_DATA)
 _OF_AN_EXIT = (Risk.CRASH, Risk.NO_RECOVERY)
 
 
@@ -33,12 +35,17 @@ class StoreCase:
     handovers: Sequence[Handover] | None = None
     dead: Sequence[str] = ()
     """The nodes that have exited for good. The failure quotes the log of the first."""
+    has_refused_rot: bool = False
+    """Whether a node has noticed bit rot, and has returned none of it."""
     where: str = ""
 
     def explain(self, risks: Sequence[Risk]) -> Iterator[str]:
         """Yield the causes that are shown, and only for the other risks those that are possible."""
         assessments = [assess(one, self.survey) for one in self.store.weaknesses if self._fits(one)]
         left = list(risks)
+        if self.has_refused_rot and self._is_alone and set(left) <= set(_OF_AN_EXIT):
+            yield from self._explain_refusal()
+            return
         rivals = [one for one in self.handovers or () if one.overlap_s is not None]
         if rivals and set(_OF_TWO_LEADERS).intersection(left):
             yield from self._explain_rivals(rivals[0], assessments)
@@ -50,13 +57,30 @@ class StoreCase:
                     risk for risk in left if risk not in (one.weakness.risk, *one.weakness.also)
                 ]
         if self.dead and (of_exit := [risk for risk in left if risk in _OF_AN_EXIT]):
-            yield (
-                f"Cause of {_quote_risks(of_exit)}{self.where}: {self.dead[0]} has exited, and "
-                "nothing restarts it. See the end of its log."
+            yield CauseLine(
+                f"{self.dead[0]} has exited, and nothing restarts it. See the end of its log.",
+                self.where,
+                label=f"Cause of {_quote_risks(of_exit)}",
             )
             left = [risk for risk in left if risk not in of_exit]
         if left:
             yield from self._explain_unknown(left, assessments)
+        if self.store.may_be_cache and self.survey and set(risks).intersection(_OF_A_LOSS):
+            name = self.survey.name
+            yield AsideLine(
+                f"If {name} is only a cache, add `cache: true` to stores.{name} instead."
+            )
+
+    @property
+    def _is_alone(self) -> bool:
+        return self.survey is not None and len(self.survey.nodes) == 1
+
+    def _explain_refusal(self) -> Iterator[str]:
+        yield CauseLine(
+            f"{self.store.name} has rightly refused the damaged data, and has no other copy of it.",
+            self.where,
+        )
+        yield RemedyLine("only a backup helps. Take one regularly, and test it with `backups`.")
 
     def _fits(self, weakness: Weakness) -> bool:
         if weakness.needs_failover and self.handovers is not None and not self.handovers:
@@ -65,23 +89,27 @@ class StoreCase:
         return is_hit and has_process(weakness.process, self.command_lines)
 
     def _explain_rivals(self, rivals: Handover, assessments: Sequence[Assessment]) -> Iterator[str]:
-        yield (
-            f"Likely cause{self.where}: {rivals.old} and {rivals.new} both acknowledged writes as "
-            f"the leader, for {format_duration(rivals.overlap_s or 0)}."
+        yield CauseLine(
+            f"{rivals.old} and {rivals.new} both acknowledged writes as the leader, "
+            f"for {format_duration(rivals.overlap_s or 0)}.",
+            self.where,
         )
         of_failover = (one for one in assessments if one.weakness.needs_failover)
         if shown := _select(of_failover, Presence.SHOWN, _OF_TWO_LEADERS):
             yield f"{shown[0].evidence}: {shown[0].weakness.cause}"
             yield from _advise(shown[0].weakness)
         else:
-            yield "To prevent it: keep the old leader from taking writes once another one leads."
+            yield RemedyLine("keep the old leader from taking writes once another one leads.")
 
     def _describe(self, assessment: Assessment) -> Iterator[str]:
         weakness, evidence = assessment.weakness, assessment.evidence
+        cause = " ".join(
+            filter(None, [weakness.cause, "" if self._is_alone else weakness.in_cluster])
+        )
         if assessment.presence is Presence.SHOWN:
-            yield f"Likely cause{self.where}: {evidence}: {weakness.cause}"
+            yield CauseLine(f"{evidence}: {cause}", self.where)
         else:
-            yield f"Possible cause{self.where}: {weakness.cause}"
+            yield possible_cause(cause, self.where)
             if evidence:
                 yield f"{evidence}, so check that first."
         yield from _advise(weakness)
@@ -132,6 +160,6 @@ def _advise(weakness: Weakness) -> Iterator[str]:
     else:
         yield _UNDOCUMENTED
     if weakness.remedy:
-        yield f"To prevent it: {weakness.remedy}"
+        yield RemedyLine(weakness.remedy)
     else:
         yield "No setting is known to prevent it."

@@ -13,6 +13,7 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.own_data import DatasetHarm
 from straybit.chaos.checkers.recovery import check_recovery
+from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore
@@ -58,9 +59,9 @@ class OwnDataAdvice:
         for harm in filter(self._flaw_behind, self._harms):
             by_flaw[self._flaw_behind(harm)].append(harm.dataset)
         for flaw, datasets in by_flaw.items():
-            yield f"Likely cause{where}: {name_datasets(datasets)} {flaw}."
+            yield CauseLine(f"{name_datasets(datasets)} {flaw}.", where)
             if remedy := store.dataset_remedies.get(flaw):
-                yield f"To prevent it: {remedy}"
+                yield RemedyLine(remedy)
 
     def describe_exemption(self) -> Iterator[str]:
         """Yield the line with which the description accepts the loss."""
@@ -104,8 +105,8 @@ def _is_of_application(harm: DatasetHarm, check: OwnDataCheck) -> bool:
 
 def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[str]:
     for wipe in [harm.wipe for harm in harms if harm.wipe][:1]:
-        yield f"Likely cause: {wipe.service} sends `{wipe.statement}` each time that it starts."
-        yield "To prevent it: let it create only what is missing, as migrations do."
+        yield CauseLine(f"{wipe.service} sends `{wipe.statement}` each time that it starts.")
+        yield RemedyLine("let it create only what is missing, as migrations do.")
 
 
 def explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
@@ -115,10 +116,10 @@ def explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterato
         return
     service, folders = check.service, list(places)[:MAX_LINES]
     for folder in folders:
-        yield f"Likely cause: {service} keeps data in {folder}, which is {places[folder]}."
-    yield f"To prevent it: add this to what {service} has, and the name to the top-level `volumes`:"
-    yield f"    {suggest_volumes(service, folders)}"
-    yield from (f"{describe_move(service, folder)}." for folder in folders)
+        yield CauseLine(f"{service} keeps data in {folder}, which is {places[folder]}.")
+    yield RemedyLine(f"add this to what {service} has, and the name to the top-level `volumes`:")
+    yield AsideLine(f"    {suggest_volumes(service, folders)}")
+    yield from (AsideLine(f"{describe_move(service, folder)}.") for folder in folders)
     if check.files and (unused := check.files.unused_points):
         yield f"Its volume at {unused[0]} has no files. That may be meant for this data."
 

@@ -16,6 +16,7 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.full_copies import is_left_behind
 from straybit.chaos.checkers.leaders import find_handovers
 from straybit.chaos.checkers.stores import stores_by_service
+from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import Diagnosis, TrialHistory
 from straybit.stores.facts import BackupFacts, KnownStore
@@ -114,6 +115,7 @@ def explain_history(
             survey=survey,
             handovers=None if survey is None else find_handovers(history, survey),
             dead=[node for node in history.dead if store in software.stores_of([node])],
+            has_refused_rot=any(rot.refusal and not rot.has_changed_data for rot in findings.rots),
             where=_in_store(name),
         )
         own_data = OwnDataAdvice(findings, survey, own_risks)
@@ -139,8 +141,10 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[D
 
 
 def _explain(diagnosis: Diagnosis, where: str = "") -> Iterator[str]:
-    yield f"Likely cause{where}: {diagnosis.cause}"
-    yield from f"To prevent it: {diagnosis.remedy}".splitlines()
+    remedy, *more = diagnosis.remedy.splitlines()
+    yield CauseLine(diagnosis.cause, where)
+    yield RemedyLine(remedy)
+    yield from map(AsideLine, more)
 
 
 def _in_store(name: str) -> str:

@@ -162,7 +162,7 @@ class DrivenData:
         """Read the datasets of the last survey, if the description asks for that."""
         settings = self._run.nodes[0].settings
         driver = driver_for(settings.kind)
-        is_wanted = settings.check_own_data or self.is_required
+        is_wanted = (settings.check_own_data or self.is_required) and not settings.cache
         if not (self._last and is_wanted and issubclass(driver, DatasetReader)):
             return None
         return OwnDataWatch(

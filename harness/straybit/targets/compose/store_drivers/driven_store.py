@@ -24,7 +24,14 @@ from straybit.chaos.workload.connections.room import Room
 from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S, Store, UsersProxy
 from straybit.chaos.workload.recorder import describe_error
 from straybit.quoting import gate
-from straybit.stores.capabilities import CandidacyQuery, Flusher, LateSaver, LogDriver
+from straybit.stores.capabilities import (
+    CacheQuery,
+    CacheSign,
+    CandidacyQuery,
+    Flusher,
+    LateSaver,
+    LogDriver,
+)
 from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.driver import Driver, FollowerError
 from straybit.stores.node import StoreNode, StoreRun
@@ -228,6 +235,13 @@ class DrivenStore:
         barred = self.errors_of(lambda driver: CandidacyQuery.of(driver).require_candidacy())
         return len(self._nodes) - len(barred)
 
+    def find_cache_sign(self) -> CacheSign | None:
+        """See `CacheQuery`."""
+        with suppress(OSError), self._probing(next(iter(self._nodes))) as driver:
+            if isinstance(driver, CacheQuery):
+                return driver.find_cache_sign()
+        return None
+
     def save_points(self) -> dict[str, str]:
         """Return the mount point to which each node says that it will save when it stops.
 
@@ -274,6 +288,7 @@ class DrivenStore:
             dict.fromkeys(self._nodes, kinds),
             self._connect_workload,
             keeps_data_s=self._services.description.keeps_data_s,
+            is_cache=settings.cache,
             takes_long_values=True,
             replicates_one_log=self._facts.replicates_one_log,
             load=Load(settings.rate, settings.max_megabytes),

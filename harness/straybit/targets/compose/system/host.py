@@ -159,10 +159,10 @@ class ComposeHost(TargetHost):
         others = {service_of(name) for name in services.names if not services.known_store(name)}
         others = others.difference(description.driven, proxies, self.untested)
         lines += self.callers.describe_unchecked(others, self.writes.links)
-        lines += self.writes.describe_gaps()
         lines += self.other_gaps
         lines += [line for store in self.driven for line in store.describe_gaps()]
-        return [*(services.copy.find_gaps() if services.copy else ()), *lines]
+        of_copy = services.copy.find_gaps() if services.copy else ()
+        return [*self.writes.describe_gaps(), *of_copy, *lines]
 
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""

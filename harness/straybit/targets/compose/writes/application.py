@@ -14,6 +14,7 @@ from straybit.chaos.checkers.dependents import stores_work_since
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
 from straybit.chaos.checkers.stores import nodes_of
 from straybit.chaos.durations import format_duration
+from straybit.chaos.history.advice import CauseLine, RemedyLine
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.records import TrialHistory
@@ -180,13 +181,14 @@ class ApplicationWrites:
         if is_blind:
             yield "If the fault has ended a session, let `write` and `read` log in each time."
         elif not (ledger.lost or ledger.unverified):
-            yield (
+            yield CauseLine(
                 "These writes are not lost. Some queues deliver a job of a dead worker again only "
-                "after a timeout, such as Celery's `visibility_timeout` of an hour. Shorten that."
+                "after a timeout, such as Celery's `visibility_timeout` of an hour. Shorten that.",
+                label="",
             )
         elif diagnosis := self._collect_evidence(ledger, history).diagnose():
-            yield f"Likely cause{where}: {diagnosis.cause}"
-            yield f"To prevent it: {diagnosis.remedy}"
+            yield CauseLine(diagnosis.cause, where)
+            yield RemedyLine(diagnosis.remedy)
 
     def quote_error(self, history: TrialHistory) -> str:
         """Return a line about an error that the application keeps logging, or an empty string."""

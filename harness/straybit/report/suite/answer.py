@@ -1,0 +1,166 @@
+"""The short answer of a run on a user's system: what to change, and what held. No I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.journal.records import Explanation, Finding, SuiteTest
+from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
+from straybit.report.facts import OWN_DEFENCES
+from straybit.report.suite.cells import INTACT
+from straybit.report.suite.wording import join_phrases
+
+NOT_TESTED = "Not tested"
+MAX_PROBLEMS = 6
+MAX_GAPS = 6
+MAX_NAMED_TESTS = 3
+
+_WORST_FIRST = (
+    Risk.LOST_OLD_DATA,
+    Risk.WRONG_DATA,
+    Risk.SPREAD,
+    Risk.NO_RECOVERY,
+    Risk.LOST_WRITES,
+    Risk.CRASH,
+    Risk.NO_FAILOVER,
+    Risk.LATE_RECOVERY,
+)
+_RARE_FAULTS = frozenset({"BitRot", "BitFlip"})
+"""Every machine reboots, and every service is updated. Few ever have a damaged byte."""
+
+
+@dataclass
+class Problem:
+    """What has happened in the first of some `tests`. The others had the same causes."""
+
+    sentence: str
+    explanations: Sequence[Explanation] = ()
+    tests: list[str] = field(default_factory=list)
+
+    @property
+    def details(self) -> list[str]:
+        """The lines below its sentence."""
+        texts = (text for one in self.explanations for text in (one.cause, one.remedy))
+        lines = [line for text in texts for line in text.splitlines()]
+        names = self.tests[:MAX_NAMED_TESTS]
+        if more := len(self.tests) - len(names):
+            names.append(f"{more} more")
+        return [*lines, f"Seen in {join_phrases(names)}."]
+
+
+@dataclass(frozen=True)
+class Section:
+    """A heading, and its sentences."""
+
+    title: str
+    lines: Sequence[str]
+
+
+@dataclass(frozen=True)
+class Answer:
+    """`problems` has the worst first. `omitted` says what is only in the details."""
+
+    problems: Sequence[Problem]
+    omitted: str
+    sections: Sequence[Section]
+
+    @property
+    def title(self) -> str:
+        """The heading of the problems."""
+        return "What to change" + (", worst first" if len(self.problems) > 1 else "")
+
+
+def find_answer(
+    tests: Sequence[SuiteTest], gaps: Sequence[str], *, is_complete: bool = False
+) -> Answer:
+    """Unless it `is_complete`, it is kept short. A run on straybit's own model has only gaps."""
+    if not is_about_users_system(tests):
+        return Answer((), "", [Section(NOT_TESTED, gaps)] if gaps else [])
+    problems = _find_problems([test for test in tests if test.status == FAILED])
+    shown = problems if is_complete else problems[:MAX_PROBLEMS]
+    more = len(problems) - len(shown)
+    if not is_complete and len(gaps) > MAX_GAPS + 1:
+        gaps = [*gaps[:MAX_GAPS], f"The report has {len(gaps) - MAX_GAPS} more."]
+    sections = [
+        Section("No verdict", list(_describe_each(tests, ERROR))),
+        Section("Accepted", list(_describe_each(tests, XFAILED))),
+        Section("Shown to be safe", list(_describe_safe(tests))),
+        Section(NOT_TESTED, gaps),
+    ]
+    omitted = f"The report has {more} more." if more else ""
+    return Answer(shown, omitted, [section for section in sections if section.lines])
+
+
+def is_about_users_system(tests: Sequence[SuiteTest]) -> bool:
+    """Return whether a run has a short answer."""
+    return any(test.defended == OWN_DEFENCES for test in tests)
+
+
+def _name_of(test: SuiteTest) -> str:
+    return (test.repeat_of or test.id).rpartition("::")[2]
+
+
+def _finding_of(test: SuiteTest) -> Finding:
+    findings = (result.finding for result in test.results if result.status == FAILED)
+    return next(filter(None, findings), Finding(sentence=test.reason))
+
+
+def _rank(test: SuiteTest) -> tuple[bool, int, int]:
+    """Among equals, the test with the fewest causes has the clearest sentence."""
+    finding = _finding_of(test)
+    is_rare = test.summary is not None and not _RARE_FAULTS.isdisjoint(test.summary.faults)
+    ranks = (rank for rank, risk in enumerate(_WORST_FIRST) if risk in finding.risks)
+    return is_rare, min(ranks, default=len(_WORST_FIRST)), len(finding.explanations)
+
+
+def _find_problems(failed: Sequence[SuiteTest]) -> list[Problem]:
+    problems: list[Problem] = []
+    by_cause: dict[str, Problem] = {}
+    for test in sorted(failed, key=_rank):
+        finding = _finding_of(test)
+        keys = [one.key for one in finding.explanations] or [finding.sentence]
+        if new_keys := [key for key in keys if key not in by_cause]:
+            new = [one for one in finding.explanations if one.key in new_keys]
+            problems.append(Problem(finding.sentence, new))
+            by_cause |= dict.fromkeys(new_keys, problems[-1])
+        for key in keys:
+            if _name_of(test) not in by_cause[key].tests:
+                by_cause[key].tests.append(_name_of(test))
+    return problems
+
+
+def _describe_each(tests: Sequence[SuiteTest], status: str) -> Iterator[str]:
+    names = defaultdict(list)
+    for test in tests:
+        if test.status == status and test.uses_straybit:
+            names[test.reason].append(_name_of(test))
+    for reason, (first, *others) in names.items():
+        more = f" and {len(others)} more" if others else ""
+        yield f"{first}{more}: {reason}"
+
+
+def _describe_safe(tests: Sequence[SuiteTest]) -> Iterator[str]:
+    """A fault is only safe if no test of it has seen harm, or has ended without a verdict."""
+    summaries = [(test, test.summary) for test in tests if test.summary]
+    doubtful = {
+        phrase
+        for test, summary in summaries
+        if test.status != PASSED or summary.saw_harm or test.earlier_summaries
+        for phrase in summary.phrases
+    }
+    faults: dict[tuple[str, tuple[str, ...]], dict[str, None]] = defaultdict(dict)
+    for _, summary in summaries:
+        for phrase in summary.phrases:
+            if phrase not in doubtful:
+                faults[summary.data, summary.setbacks][phrase] = None
+    for (data, setbacks), phrases in faults.items():
+        after = f"after {'; '.join(phrases)}"
+        if setbacks:
+            yield f"No wrong data was returned {after} ({', '.join(setbacks)}; data: {data})."
+        elif data == INTACT:
+            yield f"No data was lost, and all worked again, {after}."
+        else:
+            yield f"All worked again {after} (data: {data})."

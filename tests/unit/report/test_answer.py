@@ -1,0 +1,105 @@
+"""The short answer of a run tells each cause once, the worst first, and claims only what held."""
+
+from straybit.chaos.errors import TrialFailed
+from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
+from straybit.journal.attempts import AttemptSummary
+from straybit.journal.records import Explanation, Finding, PytestResult, SuiteTest
+from straybit.report.console.answer import render_answer
+from straybit.report.console.failure import describe_finding
+from straybit.report.facts import OWN_DEFENCES
+from straybit.report.suite.answer import find_answer
+
+UNSAVED = Explanation("unsaved", "Likely cause: it saves nothing.", "To prevent it: save.")
+NO_POLICY = Explanation("policy", "Likely cause: web has no policy.")
+
+
+def ran(name, status, phrase, finding=None, *, message="", kind="Kill", **cells):
+    summary = AttemptSummary(
+        status=status, faults=(kind,), phrases=(phrase,), **{"data": "intact", **cells}
+    )
+    return SuiteTest(
+        id=f"test_chaos.py::{name}",
+        status=status,
+        results=(PytestResult(status=status, message=message, finding=finding),),
+        uses_straybit=True,
+        defended=OWN_DEFENCES,
+        summary=summary,
+    )
+
+
+def failed(name, risk, *explanations, kind="Kill"):
+    finding = Finding(sentence=f"After {name}.", risks=(risk,), explanations=explanations)
+    return ran(name, "failed", f"the {name}", finding, kind=kind)
+
+
+def lines_of(tests, gaps=(), **options):
+    answer = find_answer(tests, gaps, **options)
+    return [line.text for line in render_answer(answer, width=None) if line.text]
+
+
+def test_one_cause_is_told_once_and_the_worst_comes_first():
+    """Bit rot is rare, so it comes last, whatever it does."""
+    tests = [
+        failed("rot", "wrong data", kind="BitRot"),
+        failed("kill", "lost writes", UNSAVED),
+        failed("reboot", "no recovery", NO_POLICY, UNSAVED),
+        failed("down", "lost old data", UNSAVED),
+    ]
+    assert lines_of(tests) == [
+        "What to change, worst first:",
+        "  1. After down.",
+        "     Likely cause: it saves nothing.",
+        "     To prevent it: save.",
+        "     Seen in down, reboot and kill.",
+        "  2. After reboot.",
+        "     Likely cause: web has no policy.",
+        "     Seen in reboot.",
+        "  3. After rot.",
+        "     Seen in rot.",
+    ]
+
+
+def test_a_fault_is_only_safe_if_no_test_of_it_says_otherwise():
+    """A pass without data does not claim that data survived."""
+    tests = [
+        ran("first", "passed", "the kill"),
+        failed("kill", "lost writes"),
+        ran("update", "passed", "the update"),
+        ran("empty", "passed", "a reboot", data="no data yet"),
+        ran("busy", "error", "the roll", message="the machine was busy"),
+        ran("power", "xfailed", "the cut", message="an accepted risk: 3 writes are missing"),
+    ]
+    assert lines_of(tests)[3:] == [
+        "No verdict:",
+        "  busy: the machine was busy",
+        "Accepted:",
+        "  power: an accepted risk: 3 writes are missing",
+        "Shown to be safe:",
+        "  No data was lost, and all worked again, after the update.",
+        "  All worked again after a reboot (data: no data yet).",
+    ]
+
+
+def test_only_the_first_gaps_are_in_the_short_answer():
+    """It says how many others there are."""
+    tests, gaps = [ran("kill", "passed", "the kill")], [f"gap {number}" for number in range(18)]
+    assert lines_of(tests, gaps)[-2:] == ["  gap 5", "  The report has 12 more."]
+    assert lines_of(tests, gaps, is_complete=True)[-1] == "  gap 17"
+
+
+def test_a_finding_takes_its_causes_from_their_types():
+    """A line of a user's log that only looks like one is none."""
+    failure = TrialFailed("3 writes are missing")
+    failure.add_advice(
+        "Likely cause: quoted from a log",
+        CauseLine("it has no volume.", " in web"),
+        RemedyLine("add this:"),
+        AsideLine("    volumes: [data]"),
+    )
+    assert describe_finding(failure).explanations == (
+        Explanation(
+            "it has no volume.",
+            "Likely cause in web: it has no volume.",
+            "To prevent it: add this:\n    volumes: [data]",
+        ),
+    )
