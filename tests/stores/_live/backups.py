@@ -1,14 +1,12 @@
 """Run several scripts for backups against one cluster, each in a test of its own."""
 
 import re
-import subprocess
+import shlex
 import textwrap
 from dataclasses import dataclass
-from functools import partial
 
 from drafting import PASSWORD, assert_verdicts, run_suite
-
-from straybit.backends.clock import LIVE
+from tenacity import Retrying, stop_after_delay, wait_fixed
 
 PASSES = "passed MASKED"
 SCRIPTS = "scripts:/scripts"
@@ -85,13 +83,9 @@ def expect_suggestion_to_work(project, nodes, *, fill, **more):
         node["volumes"] = [*node["volumes"], "backups:/backups"]
     project.write(nodes, volumes=volumes, **more)
     project.run("docker compose up --detach")
-
-    def succeeds(words):
-        command = ["docker", "compose", "exec", "-T", min(nodes), *words]
-        return subprocess.run(command, cwd=project.folder, check=False).returncode == 0
-
+    patiently = Retrying(stop=stop_after_delay(120), wait=wait_fixed(1), reraise=True)
     for words in fill:
-        assert LIVE.wait_until(partial(succeeds, words), 120, every_s=1)
+        patiently(project.run, shlex.join(["docker", "compose", "exec", "-T", min(nodes), *words]))
     project.init()
     assert PASSWORD not in project.description.read_text()
     uncomment(project.description, "if you have any.\n", r"(  # [^\n]*\n)+")

@@ -79,6 +79,7 @@ def find_answer(
     """Unless it `is_complete`, it is kept short. A run on straybit's own model has only gaps."""
     if not is_about_users_system(tests):
         return Answer((), "", [Section(NOT_TESTED, gaps)] if gaps else [])
+    tests = [test for test in tests if test.uses_straybit]
     problems = _find_problems([test for test in tests if test.status == FAILED])
     shown = problems if is_complete else problems[:MAX_PROBLEMS]
     more = len(problems) - len(shown)
@@ -135,7 +136,7 @@ def _find_problems(failed: Sequence[SuiteTest]) -> list[Problem]:
 def _describe_each(tests: Sequence[SuiteTest], status: str) -> Iterator[str]:
     names = defaultdict(list)
     for test in tests:
-        if test.status == status and test.uses_straybit:
+        if test.status == status:
             names[test.reason].append(_name_of(test))
     for reason, (first, *others) in names.items():
         more = f" and {len(others)} more" if others else ""

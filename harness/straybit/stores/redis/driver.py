@@ -401,7 +401,8 @@ class RedisDriver(
         return {
             "login": 'REDISCLI_AUTH="$STRAYBIT_PASSWORD"' if self.settings.password else "",
             "user": '--user "$STRAYBIT_USER"' if self.settings.user else "",
-            "file": shlex.quote(f"{setting('dir')}/{name}"),
+            "folder": shlex.quote(setting("dir")),
+            "file": shlex.quote(name),
         }
 
     def find_cache_sign(self) -> CacheSign | None:

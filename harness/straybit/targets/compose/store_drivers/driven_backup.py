@@ -29,7 +29,7 @@ class DrivenBackup:
         """The variables with the login of each node, such as STRAYBIT_PASSWORD."""
         return {
             container: {
-                f"STRAYBIT_{name.upper()}": getattr(node.settings, name, "")
+                f"STRAYBIT_{name.upper()}": getattr(node.settings, name)
                 for name in node.settings.login_names
             }
             for store in self._stores

@@ -86,7 +86,8 @@ def test_the_leaders_decide_between_the_disk_and_the_failover(handovers, wait, c
     text = explain(redis, kind="redis", fault="Kill", **evidence)
     assert text.count("Likely cause") == 1
     assert cause in text.splitlines()[0]
-    assert remedy in text.splitlines()[-1]
+    assert remedy in text.splitlines()[-2]
+    assert "add `cache: true` to stores.db" in text.splitlines()[-1]
 
 
 def handovers_in(writers, *, is_sharded=False, only_leaders_write=True):
