@@ -3,8 +3,9 @@
 import pytest
 from small_applications import POLICY, POSTGRES, SERVE, WEB, notes_of, python, with_advice
 
-from straybit import Disaster, InvalidTrial, TargetError, TrialFailed
+from straybit import Disaster, InvalidTrial, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
+from straybit.chaos.errors import TargetError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
