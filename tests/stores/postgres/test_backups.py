@@ -287,6 +287,12 @@ def test_more_than_rows_must_be_back(project):
             "failed .*orders_id_seq is behind",
             before=before,
         ),
+        "sequence_from_rows": Case(
+            f"{DUMP} --exclude-table-data '*_seq'",
+            f"{LOAD} -c \"SELECT setval('orders_id_seq', max(id) + 1, false) FROM orders\"",
+            PASSES,
+            before=before,
+        ),
         "large_object": Case(f"{DUMP} -n public", LOAD, "failed .* large object", before=before),
         "post_data": Case(
             f"{DUMP} --section pre-data --section data",

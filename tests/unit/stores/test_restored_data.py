@@ -130,6 +130,13 @@ def test_a_sequence_must_not_be_behind_on_all_nodes():
     assert [one.is_behind for one in find_lost(before.objects, [behind], ())] == [True]
 
 
+def test_a_sequence_may_give_out_the_numbers_of_deleted_rows_again():
+    """Some dumps set it to the highest number in its table."""
+    before = find_common([Inventory({SEQUENCE: 9}, in_use={SEQUENCE: 5})])
+    assert not list(find_lost(before.objects, [Inventory({SEQUENCE: 5})], ()))
+    assert list(find_lost(before.objects, [Inventory({SEQUENCE: 4})], ()))
+
+
 def test_only_the_roles_in_use_are_needed():
     """One has a session, one is its group, and one is in a service's variables."""
     before = Inventory(ROLES, logins={"web"}, memberships={("web", "anon")})

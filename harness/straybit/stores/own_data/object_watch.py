@@ -72,5 +72,5 @@ class ObjectWatch:
         return ObjectCheck(
             compared=len(owed),
             lost=tuple(find_lost(owed, restored, find_used_roles(before, self._is_named))),
-            unread={f"each {kind}": reason for kind, reason in unread.items()},
+            unread={f"any {kind}": reason for kind, reason in unread.items()},
         )

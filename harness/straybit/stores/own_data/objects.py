@@ -34,6 +34,8 @@ class Inventory:
     """The objects of one node. That of a sequence has its position, and any other one has 0."""
 
     objects: dict[StoreObject, float] = field(default_factory=dict)
+    in_use: dict[StoreObject, float] = field(default_factory=dict)
+    """The highest number of a sequence that a row still has. A restore need not go beyond it."""
     unread: dict[str, str] = field(default_factory=dict)
     """The kinds that could not be listed, each with the reason."""
     logins: set[str] = field(default_factory=set)
@@ -71,6 +73,8 @@ def find_common(inventories: Sequence[Inventory]) -> Inventory:
         shared = common.objects.keys() & other.objects.keys()
         common.objects = {one: min(common.objects[one], other.objects[one]) for one in shared}
     for inventory in inventories:
+        for sequence in common.objects.keys() & inventory.in_use.keys():
+            common.objects[sequence] = min(common.objects[sequence], inventory.in_use[sequence])
         common.unread |= inventory.unread
         common.logins |= inventory.logins
         common.memberships |= inventory.memberships
