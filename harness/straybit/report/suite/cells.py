@@ -172,12 +172,12 @@ def _harm_to_keys(test: ReportedTest) -> set[str]:
 def _describe_intact(test: ReportedTest, counts: WriteCounts) -> str:
     if _has_failed_round(test):  # its record does not say whether other data was harmed
         return "see the failure"
+    if caches := [name for check in test.data for name in check.emptied_caches]:
+        return f"lost only{in_stores(caches)}, a cache"
     if test.data and all(check.has_no_data for check in test.data):
         return "no data yet"
     if not counts.intact:
         return INTACT if any(check.own_intact for check in test.data) else NOT_CHECKED
-    if caches := [name for check in test.data for name in check.emptied_caches]:
-        return f"lost only{in_stores(caches)}, a cache"
     return "partly checked" if counts.unchecked else INTACT
 
 

@@ -209,6 +209,7 @@ class DescriptionDraft:
         covered = {service for name in seen.backed_up for service in members.get(name, [name])}
         if EVERYTHING in covered - set(seen.services):
             return {}
+        covered.update(node for one in seen.stores if one.is_cache for node in one.settings.nodes)
         suggestions = {one.settings.nodes[0]: one.backup for one in seen.stores}
         lacking = {}
         for name, settings in stores.items():

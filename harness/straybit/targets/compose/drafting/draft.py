@@ -435,6 +435,9 @@ class SuiteDraft:
             self._omit(faults, cluster, f"its data is in no volume. Give it one at {folders[0]}")
         elif not holders:
             self._omit(faults, cluster, "no data of the workload was found in a volume")
+            tried = seen.tried_store(cluster)
+            if self._is_tested_as_a_whole and (cluster.store is None or (tried and tried.is_cache)):
+                self.inapplicable.append(self.omissions[-1])  # bit rot only aims at that data
         elif without_volume:
             self._omit(faults, cluster, f"{min(without_volume)} has no volume to roll back")
         else:

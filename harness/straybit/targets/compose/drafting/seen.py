@@ -76,6 +76,11 @@ class TriedStore:
     unused_proxies: Sequence[str] = ()
     """A sentence for each of those that gets no writes."""
 
+    @property
+    def is_cache(self) -> bool:
+        """Whether its description says so, or will."""
+        return self.settings.cache or bool(self.cache_sign and self.cache_sign.is_certain)
+
 
 @dataclass(frozen=True)
 class TriedCaller:
