@@ -1,7 +1,17 @@
 """Backups of a whole application, and of a database beside one. Each has a planted omission."""
 
 import pytest
-from small_applications import POLICY, POSTGRES, SERVE, WEB, notes_of, python, with_advice
+from small_applications import (
+    POLICY,
+    POSTGRES,
+    REDIS,
+    SERVE,
+    WEB,
+    gaps_of,
+    notes_of,
+    python,
+    with_advice,
+)
 
 from straybit import Disaster, InvalidTrial, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
@@ -270,3 +280,34 @@ def test_only_the_mounted_part_of_a_volume_is_emptied(start):
     assert (
         "web lost" in restores(start(services, description, volumes=["all", "backups"])).record.why
     )
+
+
+@pytest.mark.parametrize("interrupt", ["kill", "full disk"])
+def test_an_interrupted_backup_of_everything_may_fail(start, interrupt):
+    """Without a store, the kill hits the service in which the command runs."""
+    padding = "head -c 99999 /dev/zero >{0}/padding"
+    cluster = gallery(start, ["sleep 1", padding, DUMP, TAR], [LOAD, UNTAR])
+    assert "the backup rightly failed" in restores(cluster, interrupt=interrupt).record.why
+
+
+def test_a_cache_and_a_broker_need_no_backup(start):
+    """Both lose all that straybit has written. The broker is named as not tested."""
+    services = {
+        "web": python(GALLERY, volumes=["data:/data", "backups:/backups"]),
+        "cache": {**REDIS, "volumes": ["cache:/data"]},
+        "broker": {
+            "image": "straybit-store:nats",
+            "command": "-js -sd /data",
+            "volumes": ["broker:/data"],
+        },
+    }
+    commands = {"backup": {"web": DUMP.format("/backups")}, "folder": "/backups"}
+    description = {
+        "stores": {"cache": {"kind": "redis"}, "broker": {"kind": "nats"}},
+        "callers": {"web": WEB},
+        "own_data": {"web": {}},
+        "backups": {"everything": {**commands, "restore_files": {"web": LOAD.format("/backups")}}},
+    }
+    cluster = start(services, description, volumes=["data", "backups", "cache", "broker"])
+    assert "cache lost" in restores(cluster).record.why
+    assert "The backup of broker: after a disaster, a broker only has to work" in gaps_of(cluster)

@@ -18,15 +18,16 @@ WHERE table_type = 'SEQUENCE' AND table_schema {_OWN}
 """
 
 # Each query returns the name, its table, and its account.
+# Hosts are left out, since a first start may add an account for its own host name.
 # The grants are those in force, so they lack what a restore has loaded without FLUSH PRIVILEGES.
 _QUERIES = {
-    "account": "SELECT concat(user, '@', host), '', user FROM mysql.user",
+    "account": "SELECT DISTINCT user, '', user FROM mysql.user WHERE user <> ''",
     "grant": f"""
-        SELECT concat('*.* to ', grantee, ' (', privilege_type, ')'), '', {_GRANTEE}
+        SELECT concat('*.* to ', {_GRANTEE}, ' (', privilege_type, ')'), '', {_GRANTEE}
         FROM information_schema.user_privileges WHERE privilege_type <> 'USAGE'
-        UNION SELECT concat(table_schema, '.* to ', grantee, ' (', privilege_type, ')'), '',
+        UNION SELECT concat(table_schema, '.* to ', {_GRANTEE}, ' (', privilege_type, ')'), '',
             {_GRANTEE} FROM information_schema.schema_privileges
-        UNION SELECT concat({_TABLE}, ' to ', grantee, ' (', privilege_type, ')'), {_TABLE},
+        UNION SELECT concat({_TABLE}, ' to ', {_GRANTEE}, ' (', privilege_type, ')'), {_TABLE},
             {_GRANTEE} FROM information_schema.table_privileges""",
     "index": f"""
         SELECT DISTINCT concat({_TABLE}, '.', index_name), {_TABLE}, ''

@@ -154,7 +154,7 @@ class ContainerDrill:
 
     def _leave_out_brokers(self) -> None:
         stores = self._system.data.stores
-        for broker in [store for store in stores if store.nodes_with(Kind.RECEIVE)]:
+        for broker in [store for store in stores if store.nodes_with(Kind.SEND)]:
             stores.remove(broker)
             self._system.disks.agents.callback(stores.append, broker)
             gap = f"The backup of {broker.name}: after a disaster, a broker only has to work again."

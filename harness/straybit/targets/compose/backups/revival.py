@@ -59,8 +59,9 @@ class Revival:
     def replace(self) -> None:
         """Give the halted victims new containers. An image fills an empty volume again."""
         names = self._services.with_guests(self._scope.victims)
+        self._compose.relabel(names)
         with self._compose.stopping(names):
-            self._compose.replace(names)
+            self._compose.create(names)
 
     def start_stores(self) -> None:
         """An error of `up` is left to the probes: a healthcheck may need the restored data."""

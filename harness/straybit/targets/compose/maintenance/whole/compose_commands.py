@@ -38,10 +38,6 @@ def require_copy(system: ComposeSystem, fault: str) -> ApplicationCopy:
     return services.copy
 
 
-def _only(names: Collection[str]) -> list[str]:
-    return ["--no-deps", *sorted(set(map(service_of, names)))]
-
-
 class ComposeCommands:
     """With `with_jobs`, they also run the jobs that the original has finished.
 
@@ -55,14 +51,12 @@ class ComposeCommands:
         self._with_jobs = with_jobs
         self._command = copy.compose_whole if with_jobs else copy.compose
 
-    @property
-    def _selection(self) -> list[str]:
-        running = sorted(set(map(service_of, self._services.names)))
-        return (
-            sorted({*running, *self._copy.with_jobs})
-            if self._with_jobs
-            else ["--no-deps", *running]
-        )
+    def _select(self, names: Collection[str]) -> list[str]:
+        """Without any names, that is the whole application."""
+        chosen = set(map(service_of, names or self._services.names))
+        if self._with_jobs and not names:
+            return sorted(chosen.union(self._copy.with_jobs))
+        return ["--no-deps", *sorted(chosen)]
 
     @contextmanager
     def stopping(self, names: Collection[str]) -> Iterator[None]:
@@ -87,11 +81,11 @@ class ComposeCommands:
         with waiting_for("`docker compose down`"):
             self._guardian.do(self._copy.compose_whole("down", "--remove-orphans"))
 
-    def create(self, *options: str) -> None:
+    def create(self, names: Collection[str] = ()) -> None:
         """Do all of `up` but the starts, and verify that no container has the user's files."""
         copy, services = self._copy, self._services
         with waiting_for("compose to create the containers"):
-            self._guardian.do(self._command("up", "--no-start", *(options or self._selection)))
+            self._guardian.do(self._command("up", "--no-start", *self._select(names)))
         copy.note_volumes()
         summaries = copy.by_name()
         for summary in summaries.values():
@@ -104,13 +98,12 @@ class ComposeCommands:
         if not LIVE.wait_until(is_followed, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S):
             raise EngineError("the engine has not reported the new containers")
 
-    def replace(self, names: Collection[str]) -> None:
-        """Like `create`, for new containers of these. A new label does what a new image would."""
+    def relabel(self, names: Collection[str]) -> None:
+        """Make the next `create` replace these containers, as a new image would."""
         changes = json.loads(self._copy.adjustments or '{"services": {}}')
         for service in map(service_of, names):
             changes["services"][service] = {"labels": {_LABEL: secrets.token_hex(4)}}
         self._copy.adjustments = json.dumps(changes)
-        self.create(*_only(names))
 
     def stop(self, names: Collection[str]) -> None:
         """Stop the services of these containers."""
@@ -121,8 +114,7 @@ class ComposeCommands:
         """Start these containers, or else all. Return compose's error, or an empty string."""
         services = self._services
         services.leaving.update(name for name in services if name not in services.names)  # jobs
-        selection = _only(names) if names else self._selection
-        call = self._command("up", "--detach", "--no-recreate", *selection)
+        call = self._command("up", "--detach", "--no-recreate", *self._select(names))
         error = self._try(msgspec.structs.replace(call, budget_s=UP_TIMEOUT_S))
         services.replacements.catch_up()
         LIVE.wait_until(self._are_starts_known, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)

@@ -65,8 +65,9 @@ class ServiceUpdate(ApplicationChange):
         with self._explaining():
             self._old = self._find_addresses()
             ports = listening_ports(services, self._names[0])
+            self._compose.relabel(self._names)
             with self._compose.stopping(self._names):
-                self._compose.replace(services.with_guests(self._names))
+                self._compose.create()
             self._stops = [Stop.of(services, one, self._host.node_of(one)) for one in self._names]
             for network, addresses in self._old.items():
                 self._occupy(network, max(addresses), ports)
