@@ -29,6 +29,7 @@ class DrillContainers:
         self._copy = copy
         self._model = copy.model_with_profiles()["services"]
         self._templates: dict[str, str] = {}
+        self._with_files: dict[str, str] = {}
 
     def require(self, names: Collection[str]) -> None:
         """Refuse unless the copy has the services of these containers."""
@@ -77,6 +78,13 @@ class DrillContainers:
         words = [*CONFINEMENT, *mounts, "--entrypoint=python3", *program]
         return self._disks.agents.enter_context(closing(AgentProcess(words, self._disks.labels)))
 
+    def keep_files(self, names: Collection[str]) -> None:
+        """Save their inline `configs` for later jobs. Compose only adds those at a start."""
+        for name in names:
+            service = self._model[service_of(name)]
+            if service.get("configs") or service.get("secrets"):
+                self._with_files[name] = self.create_job(name, ["true"], {})
+
     def create_job(
         self,
         name: str,
@@ -98,6 +106,7 @@ class DrillContainers:
             service=self._model[service_of(name)],
             disks=self._disks,
             changes=MountChanges(),
+            files_from=self._with_files.get(name, ""),
             adjust=partial(_as_job, command, variables),
         )
 

@@ -218,6 +218,8 @@ class ContainerDrill:
             is_unseen = self._scope.settings.restore_files and pattern
             survivors = self._folders.describe_survivors(pattern) if is_unseen else ""
             losses = self._folders.erase_data()
+            runners = self._scope.runners("restore_files", "restore")
+            self._containers.keep_files(set(runners).intersection(self._scope.victims))
             self._revival.replace()
             self._folders.mark()
         receipts = {self._host.node_of(name): loss for name, loss in losses.items()}

@@ -28,11 +28,13 @@ def create_substitute(
     disks: ClusterDisks,
     changes: settings.MountChanges,
     image: str = "",
+    files_from: str = "",
     adjust: Callable[[dict[str, Any]], dict[str, Any]] = dict,
 ) -> str:
     """Return the id of a new container that lasts until the restore. Raises EngineError.
 
     `adjust` can change the request that creates it.
+    `files_from` is another container that has its `configs` and `secrets`.
     """
     old = engine.ask(lambda api: api.inspect_container(id), "a container cannot be inspected")
     old_image = inspect_image(engine, old["Image"])
@@ -47,7 +49,7 @@ def create_substitute(
     name = f"straybit-{secrets.token_hex(2)}-{labels[SUBSTITUTES]}"
     new_id = create_container(engine, disks.guardian, name, adjust(body))
     for path in settings.injected_files(old, service):
-        engine.ask(partial(copy_file, id, name, path), f"{path} cannot be copied")
+        engine.ask(partial(copy_file, files_from or id, name, path), f"{path} cannot be copied")
     return new_id
 
 

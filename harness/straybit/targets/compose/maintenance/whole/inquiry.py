@@ -112,7 +112,8 @@ class Inquiry:
 
         compose = ComposeCommands(self._system, self._copy, with_jobs=False)
         with compose.stopping(services.replicas_of(service)):
-            compose.create("--force-recreate", "--no-deps", service)
+            compose.relabel([service])
+            compose.create([service])
         if compose.up() or not self._works(name):
             return None
         return explain_leftovers(service, sorted(suspects, key=is_named_for_process, reverse=True))
