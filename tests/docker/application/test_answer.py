@@ -11,6 +11,7 @@ import redis
 answer = lambda _: [redis.Redis(host).get("a") for host in ("cache", "queue")]
 {SERVE}"""
 FORGETFUL = "redis-server --protected-mode no --save ''"
+EVICTION = "--maxmemory 256mb --maxmemory-policy allkeys-lru"
 
 
 def test_only_the_store_that_may_be_a_queue_is_red(project):
@@ -19,7 +20,7 @@ def test_only_the_store_that_may_be_a_queue_is_red(project):
     project.write(
         {
             "web": python(WEB, environment={"A": "redis://cache", "B": "redis://queue"}, **POLICY),
-            "cache": {**redis, "command": f"{FORGETFUL} --maxmemory-policy allkeys-lru"},
+            "cache": {**redis, "command": f"{FORGETFUL} {EVICTION}"},
             "queue": {**redis, "command": FORGETFUL},
         }
     )

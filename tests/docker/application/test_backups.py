@@ -1,6 +1,7 @@
 """Backups of a whole application, and of a database beside one. Each has a planted omission."""
 
 import pytest
+from msgspec.structs import replace
 from small_applications import (
     POLICY,
     POSTGRES,
@@ -16,6 +17,8 @@ from small_applications import (
 from straybit import Disaster, InvalidTrial, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.errors import TargetError
+from straybit.targets.compose.description.own_data import OwnDataSettings
+from straybit_faults.flip import FlipIdError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -311,3 +314,35 @@ def test_a_cache_and_a_broker_need_no_backup(start):
     cluster = start(services, description, volumes=["data", "backups", "cache", "broker"])
     assert "cache lost" in restores(cluster).record.why
     assert "The backup of broker: after a disaster, a broker only has to work" in gaps_of(cluster)
+
+
+def test_what_would_survive_is_refused_or_named(start):
+    """Two services have their own volume at /data, and only a job writes the key."""
+    mounts = ["data:/data", "backups:/backups", "keys:/keys:ro"]
+    after_job = {"key": {"condition": "service_completed_successfully"}}
+    services = {
+        "key": python("open('/keys/key', 'a').write('a')", volumes=["keys:/keys"]),
+        "web": python(GALLERY, volumes=mounts, depends_on=after_job),
+        "media": python(GALLERY, volumes=["media:/data"]),
+    }
+    commands = {
+        "backup": {"web": DUMP.format("/backups")},
+        "restore_files": {"web": LOAD.format("/backups")},
+    }
+    description = {
+        "callers": {"web": WEB, "media": WEB},
+        "own_data": {"web": {}},
+        "backups": {"everything": {"folder": "/data", **commands}},
+    }
+    cluster = start(services, description, volumes=["data", "backups", "keys", "media"])
+    with pytest.raises(FlipIdError, match="/data is in different volumes for different services"):
+        restores(cluster)
+
+    described = cluster._site.system.backend.services.description
+    described.backups["everything"] = replace(described.backups["everything"], folder="/backups")
+    with pytest.raises(FlipIdError, match="`own_data` with `media: {}`"):
+        restores(cluster)
+
+    described.own_data["media"] = OwnDataSettings(exempt=("/data",))
+    restores(cluster)
+    assert "The backup of the volume keys: only key writes to it" in gaps_of(cluster)

@@ -103,3 +103,9 @@ def test_a_finding_takes_its_causes_from_their_types():
             "To prevent it: add this:\n    volumes: [data]",
         ),
     )
+
+
+def test_a_restore_does_not_claim_that_nothing_was_lost():
+    """The writes after its backup are."""
+    (_, line) = lines_of([ran("backup", "passed", "the loss", kind="Disaster")])
+    assert line.startswith("  The data from before the backup was back")

@@ -118,6 +118,19 @@ def test_only_the_restore_is_judged(first, later, writer, verdict):
     assert verdict_of(watch.compare(away=(), only=None)) == verdict
 
 
+def test_an_application_that_wipes_most_tables_at_its_start_fails():
+    """The backup lacks the file that keeps its installer from running."""
+
+    class Tables(Readings):
+        def compare(self, **options):
+            check = super().compare(**options)
+            changes = (replace(check.changes[0], dataset=Dataset("table", name)) for name in "ab")
+            return replace(check, changes=tuple(changes))
+
+    watch = RestoredWatch(Tables(rows(OLD), rows([])), "")
+    assert "has lost 100 of 100 rows" in verdict_of(watch.compare(away=(), only=None))
+
+
 SEQUENCE = StoreObject("sequence", "numbers")
 ROLES = {StoreObject("role", name, role=name): 0 for name in ("web", "anon", "old", "cron")}
 

@@ -105,8 +105,8 @@ class Restore:
 
 
 def find_restores(history: TrialHistory) -> list[Restore]:
-    """Return those of a trial."""
+    """Return those of a trial. A cache owes nothing."""
     if not history.has_restore:
         return []
-    backups = ((log, log.layout.backup) for log in store_logs(history))
+    backups = ((log, log.layout.backup) for log in store_logs(history) if not log.layout.is_cache)
     return [Restore(log, backup) for log, backup in backups if backup and backup.restored_event]

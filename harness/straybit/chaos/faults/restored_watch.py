@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -17,6 +17,7 @@ class RestoredWatch:
 
     Later readings can only clear the backup: a store may go on loading it in the background,
     and an application may make its indexes again. They also show whether the replicas agree.
+    They only count against it if the application has wiped most of the restored data.
     """
 
     def __init__(self, watch: DataWatch, writer: str) -> None:
@@ -40,8 +41,11 @@ class RestoredWatch:
         """See `DataWatch`."""
         later = self._watch.compare(away=away, only=only)
         early = {one.dataset.name: one for one in self._first.changes if _was_read(one)}
+        is_reinstalled = _has_wiped_most(early, later.changes)
         changes = [self._merge(early.pop(one.dataset.name, None), one) for one in later.changes]
-        if early:  # a whole file of SQLite was missing, which the application has made anew
+        if is_reinstalled or any(change.damage for change in later.changes):
+            changes = list(later.changes)
+        elif early:  # a whole file of SQLite was missing, which the application has made anew
             changes = list(early.values())
         objects = _merge_objects(self._first.objects, later.objects)
         return replace(later, changes=tuple(changes), objects=objects, is_restored=True)
@@ -63,6 +67,13 @@ class RestoredWatch:
 
 def _was_read(change: DatasetChange) -> bool:
     return bool(change.nodes or change.is_gone or change.damage)
+
+
+def _has_wiped_most(early: Mapping[str, DatasetChange], later: Sequence[DatasetChange]) -> bool:
+    """One emptied table may be a queue. For want of one file, an installer empties them all."""
+    whole = {name for name, change in early.items() if change.kept and not change.has_loss}
+    wiped = [one for one in later if one.dataset.name in whole and one.has_loss and not one.kept]
+    return len(wiped) > max(1, len(whole) / 2)
 
 
 def _merge_objects(first: ObjectCheck | None, later: ObjectCheck | None) -> ObjectCheck | None:

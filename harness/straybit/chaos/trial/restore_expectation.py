@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from straybit.chaos.checkers.restores import Restore, find_restores
+from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.failures import fail, void
@@ -12,12 +13,14 @@ from straybit.chaos.trial.failures import fail, void
 
 def check_lost_time(history: TrialHistory, limit_s: float) -> None:
     """Raise TrialFailed if a restore lost more, and InvalidTrial if that could not have shown."""
-    losses_s = {one: one.lost_s for one in find_restores(history) if one.lost_s is not None}
-    if not losses_s:
-        void(history, "the backup has none of straybit's writes, so the lost time is not known")
-    for restore, lost_s in losses_s.items():
-        if lost_s > limit_s:
-            fail(history, "\n".join(_describe_excess(restore, lost_s, limit_s)))
+    if not (restores := find_restores(history)):
+        void(history, "straybit has written nothing, so the lost time is not known")
+    for restore in restores:
+        if restore.lost_s is None:
+            reason = "the backup has none of straybit's writes, so the lost time is not known"
+            void(history, about_store(history, restore.log.layout.name, reason))
+        if restore.lost_s > limit_s:
+            fail(history, "\n".join(_describe_excess(restore, restore.lost_s, limit_s)))
         if restore.exposed_s <= limit_s:
             void(
                 history,

@@ -152,15 +152,17 @@ def _describe_safe(tests: Sequence[SuiteTest]) -> Iterator[str]:
         if test.status != PASSED or summary.saw_harm or test.earlier_summaries
         for phrase in summary.phrases
     }
-    faults: dict[tuple[str, tuple[str, ...]], dict[str, None]] = defaultdict(dict)
+    faults: dict[tuple[str, tuple[str, ...], bool], dict[str, None]] = defaultdict(dict)
     for _, summary in summaries:
         for phrase in summary.phrases:
             if phrase not in doubtful:
-                faults[summary.data, summary.setbacks][phrase] = None
-    for (data, setbacks), phrases in faults.items():
+                faults[summary.data, summary.setbacks, "Disaster" in summary.faults][phrase] = None
+    for (data, setbacks, is_restore), phrases in faults.items():
         after = f"after {'; '.join(phrases)}"
         if setbacks:
             yield f"No wrong data was returned {after} ({', '.join(setbacks)}; data: {data})."
+        elif data == INTACT and is_restore:
+            yield f"The data from before the backup was back, and all worked again, {after}."
         elif data == INTACT:
             yield f"No data was lost, and all worked again, {after}."
         else:

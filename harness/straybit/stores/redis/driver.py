@@ -409,6 +409,8 @@ class RedisDriver(
         """See CacheQuery."""
         info = dict(re.findall(r"(?m)^(\w+):(.*)\r", self._text("INFO")))
         if (policy := info.get("maxmemory_policy", "")).startswith("allkeys"):
+            if info.get("maxmemory", "0") == "0":
+                return CacheSign(f"it has `maxmemory-policy {policy}`, but no `maxmemory`")
             return CacheSign(f"with `maxmemory-policy {policy}`, it may evict any key", True)
         if info["aof_enabled"] == "0" and not self.save_folder():
             return CacheSign("it saves nothing")

@@ -166,3 +166,15 @@ def test_writes_that_ended_early_are_a_gap():
     """No other gap is claimed."""
     history = history_of(range(10), layout={"why_stopped": "db was full"})
     assert WriteOnceFindings(history).find_gaps() == {"further writes": "db was full"}
+
+
+@pytest.mark.parametrize(
+    ("own_data", "layout", "is_harm"),
+    [((), {}, True), ((OWN_DATA,), {}, False), ((), {"is_cache": True}, False)],
+    ids=["unreadable", "without data", "cache"],
+)
+def test_a_backup_of_everything_must_have_each_store(own_data, layout, is_harm):
+    """It may leave out one that is known to hold nothing of the user's, or that is a cache."""
+    history = history_of([], own_data=own_data, layout=layout, is_whole=True, restored_files=1)
+    history.backup = history.workloads[0].backup
+    assert bool(RestoreFindings(history).harm) == is_harm

@@ -99,13 +99,15 @@ class RestoreFindings(DataFindings):
                 yield restore.log.layout, Risk.WRONG_DATA, _describe_holes(restore)
 
     def _describe_emptiness(self, restore: Restore) -> str:
-        if not restore.has_left_out_all or self._whole:  # one of its stores may be a cache
+        if not restore.has_left_out_all:
             return ""
         line = f"none of the {len(restore.writes):,} acknowledged writes is back after the restore"
+        checks = [one for one in self.history.own_data if one.store == restore.log.layout.name]
+        if self._whole:  # a store may rightly be left out, if it has none of the user's data
+            return "" if checks else line
         folder = restore.backup.folder
         if folder is not None and not folder.new_files:
             return f"{line}, and the backup wrote nothing to {folder.path}"
-        checks = (one for one in self.history.own_data if one.store == restore.log.layout.name)
         has_own_data = any(check.changes for check in checks)
         if restore.backup.interruption and not self._has_brought_own_data:
             return line

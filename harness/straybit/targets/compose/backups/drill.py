@@ -72,11 +72,13 @@ class ContainerDrill:
             self._containers.require(scope.involved)
             self._require_volumes()
             if self.is_whole:
-                self._require_own_data()
                 self._folders = self._find_folders()
                 scope.spare(self._folders.doom_all(scope.victims))
+                self._require_own_data()
         self.nodes = tuple(map(host.node_of, scope.victims))
         driven = [one for one in host.driven if one.containers[0] in scope.victims]
+        if not self.is_whole and any(store.settings.cache for store in driven):
+            raise UnsupportedError(f"{fault}: with `cache: true`, its restore owes nothing")
         self._stores = DrivenBackup(driven, are_optional=self.is_whole)
         self._runner = DrillCommands(
             self._containers, services, scope.settings.keep_entrypoint, self._stores.logins
@@ -92,11 +94,14 @@ class ContainerDrill:
             )
 
     def _require_own_data(self) -> None:
+        described = self._services.description.own_data
         others = [name for name in self._scope.victims if name not in self._scope.stores]
-        if others and not self._services.description.own_data:
-            entries = ", ".join(f"{name}: {{}}" for name in dict.fromkeys(map(service_of, others)))
+        with_data = filter(self._folders.has_doomed_data, others) if described else others
+        if lacking := sorted(set(map(service_of, with_data)).difference(described)):
+            entries = ", ".join(f"{name}: {{}}" for name in lacking)
             raise VolumeRefusedError(
-                f"it has to compare your files. Add `copy: true` and `own_data: {{{entries}}}`"
+                f"it has to compare your files. That needs `copy: true`, and `own_data` with "
+                f"`{entries}`"
             )
 
     def _find_folders(self) -> StoreFolders:
@@ -151,6 +156,9 @@ class ContainerDrill:
                 gap = f"The backup of {paths} in {name}: the disaster takes only folders."
                 self._host.other_gaps[gap] = None
         self._system.disks.agents.enter_context(self._host.own_data.sparing(spared))
+        for job, volume in self._scope.find_volumes_of_jobs():
+            gap = f"The backup of the volume {volume}: only {job} writes to it, so it survives."
+            self._host.other_gaps[gap] = None
 
     def _leave_out_brokers(self) -> None:
         stores = self._system.data.stores

@@ -91,6 +91,12 @@ class StoreFolders:
 
     def doom_all(self, names: Collection[str]) -> list[str]:
         """Choose all that these can write to. Return those that only have a `folder`."""
+        for folder in self._kept:
+            if any(one.name == folder.name and one.path != folder.path for one in self._kept):
+                raise VolumeRefusedError(
+                    f"its `folder` {folder.name} is in different volumes for different services, "
+                    "and all of those would survive. Mount the backups at a path of their own"
+                )
         keepers = []
         for name in names:
             mounts = self._mounts[name]
@@ -105,6 +111,10 @@ class StoreFolders:
             if writable and not self._data[name]:
                 keepers.append(name)
         return keepers
+
+    def has_doomed_data(self, name: str) -> bool:
+        """Return whether any mount of a container will be emptied."""
+        return bool(self._data.get(name))
 
     def find_kept(self, name: str) -> list[str]:
         """Return the paths in a container at which it has a `folder`, or a part of one."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.description.backups import EVERYTHING
+from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.own_data.witness import is_store
 from straybit.targets.compose.system.host import ComposeHost
@@ -76,3 +77,18 @@ class DisasterScope:
         callers = self._services.description.callers
         others = (name for name in self._services.names if name not in self.stores)
         return [name for name in others if service_of(name) in callers]
+
+    def find_volumes_of_jobs(self) -> Iterator[tuple[str, str]]:
+        """Yield each finished job with each volume that no running service can write to."""
+        services = self._services
+        model = services.application.model_with_profiles()["services"]
+        running = set(map(service_of, services.names))
+        emptied = {volume for name in running for volume in _writable_volumes(model[name])}
+        for job in sorted(set(services.copy.with_jobs if services.copy else ()) - running):
+            for volume in sorted(_writable_volumes(model[job]) - emptied):
+                yield job, volume
+
+
+def _writable_volumes(service: Model) -> set[str]:
+    mounts = (one for one in service.get("volumes") or () if not one.get("read_only"))
+    return {one["source"] for one in mounts if one["type"] == "volume" and one.get("source")}

@@ -60,7 +60,7 @@ class RestingFiles:
         paths = [path for path in self.paths if now.files.get(path) == census.files[path]]
         new = now.files.keys() - census.files.keys()
         recent = sorted(path for path in new if now.point_of(path) in census.storages)
-        return replace(self, paths=paths, is_restored=True, recent=recent)
+        return replace(self, paths=paths, earlier=set(paths), is_restored=True, recent=recent)
 
     def find_fates(self, after: Aftermath) -> dict[str, FileFate]:
         """Return those that are not as they were, unless the application has written them."""
@@ -121,7 +121,7 @@ class RestingFiles:
             path: "and nothing else of that volume is back"
             for path in fates
             if path in census.files and census.point_of(path) not in filled
-            if census.place_of(path) is Place.MOUNT and self._is_old(path)
+            if census.place_of(path) in (Place.MOUNT, Place.ANONYMOUS) and self._is_old(path)
         }
 
     def group(
