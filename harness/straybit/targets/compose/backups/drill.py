@@ -60,6 +60,7 @@ class ContainerDrill:
         self._host = host = system.backend
         self._services = services = host.services
         assert services.copy is not None, "a drill only runs on a copy"
+        self._copy = services.copy
         self._scope = scope = DisasterScope(host, name)
         self.is_whole = scope.is_whole
         self._containers = DrillContainers(system, services.copy)
@@ -156,7 +157,7 @@ class ContainerDrill:
                 gap = f"The backup of {paths} in {name}: the disaster takes only folders."
                 self._host.other_gaps[gap] = None
         self._system.disks.agents.enter_context(self._host.own_data.sparing(spared))
-        for job, volume in self._scope.find_volumes_of_jobs():
+        for job, volume in self._scope.find_volumes_of_jobs(self._copy):
             gap = f"The backup of the volume {volume}: only {job} writes to it, so it survives."
             self._host.other_gaps[gap] = None
 

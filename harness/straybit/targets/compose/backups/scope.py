@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 
 from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.description.backups import EVERYTHING
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.network.node_names import container_of
@@ -78,13 +79,12 @@ class DisasterScope:
         others = (name for name in self._services.names if name not in self.stores)
         return [name for name in others if service_of(name) in callers]
 
-    def find_volumes_of_jobs(self) -> Iterator[tuple[str, str]]:
+    def find_volumes_of_jobs(self, copy: ApplicationCopy) -> Iterator[tuple[str, str]]:
         """Yield each finished job with each volume that no running service can write to."""
-        services = self._services
-        model = services.application.model_with_profiles()["services"]
-        running = set(map(service_of, services.names))
+        model = copy.model_with_profiles()["services"]
+        running = set(map(service_of, self._services.names))
         emptied = {volume for name in running for volume in _writable_volumes(model[name])}
-        for job in sorted(set(services.copy.with_jobs if services.copy else ()) - running):
+        for job in sorted(set(copy.with_jobs) - running):
             for volume in sorted(_writable_volumes(model[job]) - emptied):
                 yield job, volume
 
