@@ -289,7 +289,7 @@ def test_more_than_rows_must_be_back(project):
         ),
         "sequence_from_rows": Case(
             f"{DUMP} --exclude-table-data '*_seq'",
-            f"{LOAD} -c \"SELECT setval('orders_id_seq', max(id) + 1, false) FROM orders\"",
+            f"{LOAD}; psql -c \"SELECT setval('orders_id_seq', max(id) + 1, false) FROM orders\"",
             PASSES,
             before=before,
         ),
