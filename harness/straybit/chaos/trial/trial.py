@@ -405,15 +405,19 @@ class Trial(StoreTrial):
         self._require_ended()
         within_s = self.budgets["recovered"] if within_s is None else self._in_slow_motion(within_s)
         self.recovery_limit_s = within_s
+        if self._may_still_recover(within_s):
+            self._check_or_defer(self._resume(within_s=within_s))
+        self._check_recovered(within_s)
+
+    def _may_still_recover(self, within_s: float) -> bool:
         findings = self._findings()
         bounds = findings.recovery
         deadline = self._observer.deadline(within_s, since=bounds.broken_since)
         has_time_left = not deadline.has_passed(bounds.broken_since + bounds.at_least_s)
         is_hopeless = findings.lasting_problems or self.history.dead
-        may_still_recover = bounds.problems and not is_hopeless and has_time_left
-        if may_still_recover and self._is_undisturbed():
-            self._check_or_defer(self._resume(within_s=within_s))
-        self._check_recovered(within_s)
+        return (
+            bool(bounds.problems) and not is_hopeless and has_time_left and self._is_undisturbed()
+        )
 
     def expect_restored(
         self, *, within_s: float | str | None = None, lost_at_most_s: float | str | None = None
@@ -429,7 +433,8 @@ class Trial(StoreTrial):
             raise UnsupportedError("expect_restored is about a Disaster; use expect_recovered")
         if within_s is not None:  # the usual budget is not meant for a restore
             self.budgets["recovered"] = self._in_slow_motion(within_s)
-            self.record = with_expected(make_record(self._findings()), self._expected)
+            if not self._may_still_recover(self.budgets["recovered"]):  # or the wait judges anew
+                self.record = with_expected(make_record(self._findings()), self._expected)
         self.expect_recovered()
         if lost_at_most_s is not None:
             check_lost_time(self.history, self._in_slow_motion(lost_at_most_s))
