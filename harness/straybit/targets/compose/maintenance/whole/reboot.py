@@ -74,7 +74,10 @@ class CopyMachine(Machine):
         self.nodes = host.tested_nodes()
         everybody = list(map(host.node_of, self._services.names))
         self.disks: _AllDisks = _AllDisks(system, everybody, fault, halts=False)
-        self.holders = [one for one in map(host.node_of, host.holders()) if one in self.disks.nodes]
+        caches = {name for one in host.driven if one.settings.cache for name in one.containers}
+        self._with_data = [name for name in host.holders() if name not in caches]
+        nodes = map(host.node_of, self._with_data)
+        self.holders = [node for node in nodes if node in self.disks.nodes]
         self._left_down: list[str] = []
         self._error = ""
 
@@ -88,7 +91,7 @@ class CopyMachine(Machine):
                 announce(sentence)
             self._add_gap(sentence)
             return
-        for name in self._host.holders():
+        for name in self._with_data:
             if self._host.node_of(name) not in self.holders:
                 self._add_gap(f"A power failure of {name}'s data: that is in no volume.")
 
