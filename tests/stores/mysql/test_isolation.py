@@ -42,7 +42,7 @@ def test_the_levels_of_mysql(project):
         "repeatable read": WEAK_READS - {"a non-repeatable read"},
         "serializable": set(),
     }
-    assert "The level repeatable read allows that, and serializable prevents it" in output
+    assert "If your application must not see that, serializable prevents it" in output
 
 
 def test_mariadb_has_snapshot_isolation(project):

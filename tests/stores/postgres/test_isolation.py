@@ -93,7 +93,7 @@ def test_each_level_shows_what_it_allows(project):
     output, found = find_anomalies(project, set_level, levels)
 
     assert found == dict(zip(levels, [WEAK_READS, {"write skew"}, set()], strict=True))
-    assert "The level read committed allows that, and repeatable read prevents it" in output
+    assert "If your application must not see that, repeatable read prevents it" in output
     assert "To prevent it: use serializable." in output
     assert 'class="arrow"' in (project.folder / "report" / "report.html").read_text()
 
