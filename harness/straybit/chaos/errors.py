@@ -52,11 +52,11 @@ class TrialFailed(_TrialError, AssertionError):
     outcome_line: str | None = None
     """A line of the message that only names the outcome, which a plainer one may replace."""
 
-    def add_advice(self, *lines: str) -> None:
+    def add_advice(self, advice: str, *more_lines: str) -> None:
         """Add a paragraph to the message."""
-        self.advice_lines = lines
-        self.advice = advice = "\n".join(lines)
-        paragraphs = [str(self).removesuffix(self.appendix).rstrip(), advice, self.appendix]
+        self.advice_lines = (advice, *more_lines)
+        self.advice = "\n".join(self.advice_lines)
+        paragraphs = [str(self).removesuffix(self.appendix).rstrip(), self.advice, self.appendix]
         self.args = ("\n\n".join(filter(None, paragraphs)),)
 
 
