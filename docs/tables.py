@@ -14,12 +14,32 @@ from pathlib import Path
 from straybit import pytest_plugin
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS
 from straybit.apps.scan.report.legend import RESULT_LEGEND
+from straybit.chaos.checkers.table import CHECKERS
 from straybit.cli import COMMANDS
 from straybit.outcome import DANGEROUS, TABLE
 
 DOCS = Path(__file__).parent
 INTERNAL_FIXTURES = {"straybit_links", "straybit_systems"}
 """Fixtures that only other fixtures use."""
+CHECKER_FINDINGS = {
+    "validity": "a reason why the trial has no verdict",
+    "state": "a wrong or lost value in the state of a node",
+    "rot": "wrong data from a damaged file",
+    "trace": "a wrong value that a node sent on",
+    "answers": "a wrong answer to the test, or to the traffic of a flip",
+    "restore": "a [restored backup](../guides/backups.md) that lacks data, or is not of one moment",
+    "ledger": "an acknowledged write of the workload that is missing or changed",
+    "hot-keys": "harm to a key of [the mixed workload](../guides/mixed.md)",
+    "messages": "harm to the messages of [a broker](../guides/brokers.md)",
+    "transactions": "an [anomaly](../guides/transactions.md) that the isolation level rules out",
+    "own-data": "harm to [your own data](../reference/own-data.md)",
+    "liveness": "a crash or a hang",
+    "recovery": "a recovery that was late, or never came",
+    "detection": "a check that noticed the fault",
+    "unanswered": "a request that got no answer, or that ended with an error",
+    "no-harm": "none of these",
+}
+"""What each checker finds. The names and their order come from `CHECKERS`."""
 STORE_PAGES = runpy.run_path(str(DOCS / "store_pages.py"))
 table = STORE_PAGES["table"]
 
@@ -65,6 +85,16 @@ def flips() -> str:
     return table(("result", "meaning"), RESULT_LEGEND.items())
 
 
+def checkers() -> str:
+    """The names that `decided_by` can have, in the order in which the checkers are asked."""
+    names = ["validity", *CHECKERS]  # the others only judge a valid trial
+    if mismatched := CHECKER_FINDINGS.keys() ^ names:
+        raise LookupError(
+            f"CHECKER_FINDINGS does not match the checkers. Add or remove {sorted(mismatched)}."
+        )
+    return table(("checker", "finds"), ((f"`{name}`", CHECKER_FINDINGS[name]) for name in names))
+
+
 TABLES: dict[str, Callable[[], str]] = {
     "options": lambda: options(
         [*((name, "", text) for name, text in pytest_plugin.FLAGS), *pytest_plugin.OPTIONS]
@@ -75,6 +105,7 @@ TABLES: dict[str, Callable[[], str]] = {
     "fixtures": fixtures,
     "outcomes": outcomes,
     "flips": flips,
+    "checkers": checkers,
     **STORE_PAGES["blocks"](),
 }
 
@@ -95,4 +126,6 @@ def filled(page: str) -> str:
 
 if __name__ == "__main__":
     for path in DOCS.rglob("*.md"):
-        path.write_text(filled(path.read_text()))
+        old = path.read_text()
+        if (new := filled(old)) != old:
+            path.write_text(new)

@@ -10,6 +10,7 @@ from pages import PAGES, ROOT, links
 
 from straybit.apps.disrupt.faults import CallFault
 from straybit.apps.disrupt.results import OrderVerdict
+from straybit.chaos.checkers.table import CHECKERS
 from straybit.outcome import Outcome
 from straybit.targets.compose.drafting import templates
 from straybit_faults.toxics import TOXICS
@@ -59,6 +60,20 @@ def test_the_table_of_words_has_every_verdict():
     rows = re.findall(r"^\| `(\w+)` \| ([^|]+) \|", table, re.MULTILINE)
     assert dict(rows) == {outcome.name: outcome.words for outcome in Outcome}
     assert [verdict for verdict in OrderVerdict if verdict not in table] == []
+
+
+def test_every_checker_is_listed_in_its_order():
+    """The first one with a finding decides, so the order matters to a reader."""
+    section = (DOCS / "contributing/tour.md").read_text().partition("\n## The checkers\n")[2]
+    listed = re.findall(r"^\| `([\w-]+)` \|", section.partition("\n## ")[0], re.MULTILINE)
+    assert listed == ["validity", *CHECKERS]
+
+
+def test_a_new_checker_needs_words_for_the_table(monkeypatch):
+    """The error names it."""
+    monkeypatch.setitem(CHECKERS, "latency", lambda findings: ())
+    with pytest.raises(LookupError, match="latency"):
+        TABLES["checkers"]()
 
 
 def test_every_fault_is_listed_with_its_attributes():
