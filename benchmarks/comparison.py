@@ -14,6 +14,8 @@ grow      a command that makes the leader ask for space, if its files have room 
 backup    how to back the store up: the `tool` for the cell, any `commands` that replace those
           which `init` suggests, and any `environment` that the nodes need for them
 no_backup the cell of a row without `backup`, which says why
+
+A row for which `init` drafts no test of a failover also has `no_failover`, which says why.
 """
 
 from __future__ import annotations
@@ -64,6 +66,7 @@ NO_VERDICT = Outcome.INVALID.words
 NOT_CHECKED = "not checked"
 NO_SQL = "no SQL"
 NOT_RUN = "not run"
+NOT_TESTED = "not tested"
 NOT_REVIEWED = "not known"
 PROMISE_WORDS = {PromiseVerdict.HELD: "held", PromiseVerdict.BROKEN: "did not hold"}
 """The table avoids "broken", because a store may never have made the promise."""
@@ -205,6 +208,22 @@ def join_cases(by_case: Mapping[str, str]) -> str:
     return "; ".join(f"{case}: {result}" for case, result in by_case.items())
 
 
+def describe_failover(store: Mapping[str, Any], runs: Runs) -> str:
+    """Say whether a failover was tested, and what became of the writes.
+
+    `init` drafts that test only for a store that is meant to fail over. Otherwise, the node
+    returns after a fixed time, and the tests pass even if no other node has taken a write.
+    """
+    kill = describe_runs(runs[KILL], describe_outage)
+    if runs[FAILOVER]:
+        partition = describe_runs(runs[FAILOVER], describe_outage)
+        return join_cases({"kill": kill, "partition": partition})
+
+    partition = describe_runs(runs[PARTITION], describe_outage)
+    reason = f" ({store['no_failover']})" if "no_failover" in store else ""
+    return f"{NOT_TESTED}{reason}; short kill: {kill}; short partition: {partition}"
+
+
 def describe_rot(runs: Runs) -> str:
     """A store with several kinds of files has a test for each, whose name ends with the kind."""
     by_kind = {}
@@ -251,10 +270,6 @@ def read_row(store: Mapping[str, Any], folder: Path) -> list[str]:
     reports = find_reports(folder)
     runs = read_runs(reports)
     partitions = runs[FAILOVER] or runs[PARTITION]
-    failovers = {
-        "kill": describe_runs(runs[KILL], describe_outage),
-        "partition": describe_runs(partitions, describe_outage),
-    }
     version = VERSION.search((folder / "version.txt").read_text())
     if version is None:
         sys.exit(f"There is no version in {folder / 'version.txt'}.")
@@ -264,7 +279,7 @@ def read_row(store: Mapping[str, Any], folder: Path) -> list[str]:
         describe_runs(runs[UPLOAD], describe_outcome) if runs[UPLOAD] else "no S3",
         describe_runs(runs[WRITE], describe_outcome),
         describe_rot(runs),
-        join_cases(failovers),
+        describe_failover(store, runs),
         describe_runs(runs[POWER], describe_outage),
         describe_runs(runs[FULL_DISK], describe_outage),
         describe_runs(runs[DOWN], describe_outage),

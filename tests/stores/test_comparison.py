@@ -2,6 +2,7 @@
 
 import re
 import runpy
+from collections import defaultdict
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -107,6 +108,56 @@ def test_an_old_row_does_not_replace_a_missing_report(tmp_path):
 def test_a_store_is_intact_only_if_its_writes_were_read_back(measurement, cell):
     """A test without a verdict is neither harm nor a success."""
     assert comparison.describe_outage(measurement) == cell
+
+
+def read_failover_cell(monkeypatch, folder, store, tests):
+    """Return the cell of a row whose reports have only these tests."""
+    runs = defaultdict(list, {name: [measurement] for name, measurement in tests.items()})
+    monkeypatch.setitem(comparison.read_row.__globals__, "read_runs", lambda reports: runs)
+    (folder / "version.txt").write_text("1.0")
+    cells = comparison.read_row(comparison.STORES[store], folder)
+    return cells[comparison.COLUMNS.index("failover")]
+
+
+@pytest.mark.parametrize(
+    ("store", "cut", "cell"),
+    [
+        ("patroni", comparison.FAILOVER, "intact"),
+        (
+            "postgres",
+            comparison.PARTITION,
+            "not tested (nothing promotes the standby); short kill: intact; short partition: intact",
+        ),
+        # The report decides, even if the store was meant to fail over.
+        (
+            "patroni",
+            comparison.PARTITION,
+            "not tested; short kill: intact; short partition: intact",
+        ),
+    ],
+)
+def test_a_failover_is_intact_only_if_its_test_ran(monkeypatch, tmp_path, store, cut, cell):
+    """The other tests pass although no node takes over."""
+    intact = measure("passed", "MASKED")
+    tests = {comparison.KILL: intact, cut: intact}
+    assert read_failover_cell(monkeypatch, tmp_path, store, tests) == cell
+
+
+def test_a_loss_shows_without_a_failover(monkeypatch, tmp_path):
+    """A single server has no partition either."""
+    tests = {comparison.KILL: measure("failed", "SILENT", lost=2)}
+    cell = read_failover_cell(monkeypatch, tmp_path, "redis", tests)
+    assert cell.endswith("; short kill: **loses 2 of 9 writes**; short partition: not run")
+
+
+@pytest.mark.parametrize("store", comparison.STORES.values(), ids=list(comparison.STORES))
+def test_the_page_says_which_rows_had_no_failover(store):
+    """Such a cell has the reason from rows.toml."""
+    cell = comparison.find_row(PAGE, store).split(" | ")[comparison.COLUMNS.index("failover")]
+    if "no_failover" in store:
+        assert cell.startswith(f"not tested ({store['no_failover']}); ")
+    else:
+        assert "not tested" not in cell
 
 
 def test_an_unchecked_promise_has_not_held():
