@@ -89,6 +89,8 @@ class Machine(ApplicationChange):
 
     disks: NodeDisks
     holders: Sequence[str]
+    has_policies: bool = True
+    """Whether the engine starts any service. If not, `up` does."""
 
 
 class MemberChange(Protocol):

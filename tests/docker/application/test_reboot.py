@@ -65,7 +65,9 @@ def test_without_any_policy_compose_starts_them(start):
     """The order is then that of `depends_on`."""
     services = {"db": HEALTHY_REDIS, "web": python(NEEDS_DB, **AFTER_DB)}
     cluster = start(services, DESCRIPTION, volumes=["data"])
-    assert not passes(cluster, Reboot()).history.exits
+    history = passes(cluster, Reboot()).history
+    assert not history.exits
+    assert [period.description for period in history.periods] == ["a power failure and `up`"]
     assert "nothing would come back by itself" in gaps_of(cluster)
 
 

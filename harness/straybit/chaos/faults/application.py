@@ -120,7 +120,8 @@ class _Rebooted(ApplicationOutage):
     is_slow_to_apply = True
 
     def __init__(self, value: Reboot, machine: Machine) -> None:
-        super().__init__(value, machine, "a power failure and a reboot", is_race=True)
+        start = "a reboot" if machine.has_policies else "`up`"
+        super().__init__(value, machine, f"a power failure and {start}", is_race=True)
         self._cut = PowerCut(machine.disks, machine.holders)
 
     def aim(self, workloads: WorkloadSet) -> None:

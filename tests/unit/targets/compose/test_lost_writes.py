@@ -44,6 +44,12 @@ def test_a_cause_needs_its_evidence(way, stopped, hops, more, words):
     assert words in diagnosis.cause if words else diagnosis is None
 
 
+def test_a_folder_stands_for_those_below_it():
+    """Each upload also leaves a preview."""
+    previews = UPLOADS._replace(path="/data/uploads/previews")
+    assert Way(files=[previews, UPLOADS]).describe() == "to new files in /data/uploads of web"
+
+
 def test_only_the_files_of_a_write_are_named():
     """A log has the id, too, and a temporary file has lost more."""
     files = without_logs([LOG, UPLOADS], has_holders=True)

@@ -427,7 +427,10 @@ class SuiteDraft:
         together = [cluster, *seen.coordinators_of(cluster)]
         readers = {service for one in together for service in self._with_command("read", one)}
         without_volume = readers.difference(seen.with_volumes)
-        if reasons := list(filter(None, map(seen.why_no_rot.get, cluster.services))):
+        if self._is_tested_as_a_whole and self._is_application(cluster):
+            name = self._name_of(cluster)
+            self._rule_out(f"No test of bit rot for {name}: that only aims at the data of stores.")
+        elif reasons := list(filter(None, map(seen.why_no_rot.get, cluster.services))):
             self._omit(faults, cluster, reasons[0])
         elif not (seen.s3 or self._description.services_with("write")):
             self._omit(faults, cluster, _NO_WORKLOAD)
@@ -444,6 +447,12 @@ class SuiteDraft:
             self._add_rot_among(holders, cluster)
             if not self._is_tested_as_a_whole:
                 self._add_power_loss(cluster)
+
+    def _is_application(self, cluster: SeenCluster) -> bool:
+        """Return whether these are callers that keep none of straybit's own writes."""
+        seen = self._seen
+        has_data = not set(seen.holders).isdisjoint(seen.nodes_of(cluster.services))
+        return set(cluster.services) <= set(seen.checked_callers) and not has_data
 
     def _unmounted_folders(self, cluster: SeenCluster) -> list[str]:
         return [path for name, path in self._seen.unmounted if service_of(name) in cluster.services]

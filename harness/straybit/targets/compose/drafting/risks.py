@@ -54,7 +54,7 @@ def list_risks(seen: SeenApplication) -> list[str]:
     for event in _Event:
         for reason in reasons[event]:
             by_reason.setdefault(reason, f"{event.value}: {reason}.")
-    stays_down = [f"{NOTHING_COMES_BACK}."] if seen.callers and not seen.with_policy else []
+    stays_down = [NOTHING_COMES_BACK] if seen.callers and not seen.with_policy else []
     return [*by_reason.values(), *stays_down, *seen.risks]
 
 

@@ -7,7 +7,8 @@ from collections.abc import Collection
 from straybit.chaos.history.records import Diagnosis
 
 NOTHING_COMES_BACK = (
-    "No service has a `restart` policy, so nothing would come back by itself after a reboot"
+    "No service has a `restart` policy, so nothing would come back by itself after a reboot. "
+    "Give each `restart: unless-stopped`."
 )
 
 

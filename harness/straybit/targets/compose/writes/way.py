@@ -61,6 +61,10 @@ class KeptFile(NamedTuple):
         has_log = self.role is FileRole.SQLITE
         return path == self.path or (has_log and path == f"{self.path}-wal")
 
+    def contains(self, other: KeptFile) -> bool:
+        """Return whether it is a folder above the `other`."""
+        return self != other and self.container == other.container and self.covers(other.path)
+
 
 @dataclass(frozen=True, kw_only=True)
 class Way:
@@ -84,7 +88,8 @@ class Way:
 
     def describe(self) -> str:
         """Return a phrase, or an empty string if nothing was seen."""
-        files = [one for one in self.files if one.role is not FileRole.SQLITE]
+        plain = [one for one in self.files if one.role is not FileRole.SQLITE]
+        files = [one for one in plain if not any(other.contains(one) for other in plain)]
         places = sorted(map(str, self.holders))[:3]
         places += [f"{one.role.value} {one.path} of {one.container}" for one in files[:3]]
         steps = [f"through {hop.store} to {hop.service}" for hop in filter(None, [self.delivery])]
@@ -114,7 +119,7 @@ def find_new_folders(name: str, before: Census, after: Census, writes: int) -> I
     """Yield those that have got a file for most writes. A temporary file is gone by now."""
     new = after.files.keys() - before.all_files.keys()
     counts = Counter(after.folder_of(path, lambda _: False) for path in new)
-    for folder, count in counts.most_common():
+    for folder, count in sorted(counts.items()):
         if count >= writes / 2:
             yield KeptFile(name, folder, FileRole.FOLDER, after.place_of(f"{folder}/"))
 

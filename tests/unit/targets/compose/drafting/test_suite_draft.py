@@ -516,6 +516,13 @@ def test_one_service_is_enough():
     assert "http://localhost:8080" in description["healthy"]["visitor"]
 
 
+def test_bit_rot_of_an_application_is_no_gap():
+    """`write` and `read` through it would not make that test possible."""
+    drafts = Drafts({}, description=COPY, callers={"edge": WEB}, with_volumes=["edge"])
+    assert "No test of bit rot for edge" in drafts.tests.partition("straybit_not_applicable")[2]
+    assert "straybit_not_tested" not in drafts.tests
+
+
 @pytest.mark.parametrize(
     ("wire", "own_ports", "are_peers"),
     [("http1", [], False), ("http1", [9100], False), ("http1", [80], True), ("turns", [81], True)],

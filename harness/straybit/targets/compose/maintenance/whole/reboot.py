@@ -78,6 +78,8 @@ class CopyMachine(Machine):
         self._with_data = [name for name in host.holders() if name not in caches]
         nodes = map(host.node_of, self._with_data)
         self.holders = [node for node in nodes if node in self.disks.nodes]
+        needed = [name for name in self._services.names if name not in host.callers.optional]
+        self.has_policies = any(map(self._comes_back, needed))
         self._left_down: list[str] = []
         self._error = ""
 
@@ -104,15 +106,13 @@ class CopyMachine(Machine):
 
     def start(self) -> str:
         """See ApplicationChange."""
-        needed = [name for name in self._services.names if name not in self._host.callers.optional]
-        has_policies = any(map(self._comes_back, needed))
         with self._explaining():
-            if has_policies:
+            if self.has_policies:
                 self._start_as_engine()
             else:
                 self._start_with_compose()
         self._host.investigate = Inquiry(
-            self._system, self._copy, follows_depends_on=not has_policies
+            self._system, self._copy, follows_depends_on=not self.has_policies
         )
         return self._error
 
@@ -121,7 +121,7 @@ class CopyMachine(Machine):
         return self._services.details[name].host_config.restart_policy.is_set
 
     def _start_with_compose(self) -> None:
-        sentence = f"{NOTHING_COMES_BACK}. The test has started them with `up`."
+        sentence = f"{NOTHING_COMES_BACK} The test has started them with `up`."
         if sentence not in self._host.other_gaps:
             announce(sentence)
         self._add_gap(sentence)
