@@ -12,7 +12,7 @@ compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/c
 	$(BIN)/python benchmarks/matrix.py $(STORE)
 
 PUBLIC_STORES := $(or $(STORE),consul elasticsearch etcd kafka minio mongodb mysql nats opensearch postgres rabbitmq redis)
-PUBLIC_TESTS := $(PUBLIC_STORES:%=tests/stores/%/test_live.py) $(if $(filter redis,$(PUBLIC_STORES)),tests/stores/redis/test_quickstart.py)
+PUBLIC_TESTS := $(PUBLIC_STORES:%=tests/stores/%/test_live.py) $(if $(filter postgres,$(PUBLIC_STORES)),tests/docker/application/test_tutorial.py)
 public-images: image $(VENV)/.dev ## run the quickstart and the stores' live tests on the public images; STORE chooses; needs a Docker engine with a registry
 	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_PUBLIC_IMAGES=1 $(PYTEST) $(PUBLIC_TESTS) $(PYTEST_ARGS)
 

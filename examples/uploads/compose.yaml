@@ -1,15 +1,21 @@
-# A service that keeps uploads in files, and their names in SQLite. See docs/guides/writes.md.
+# The application of docs/tutorial/quickstart.md. It has mistakes that the tutorial finds and fixes.
 services:
   web:
-    image: python:3.12.7-slim
-    command: python -u /app/app.py
-    environment:
-      SYNC_UPLOADS: ${SYNC_UPLOADS:-}
+    build: .
     init: true
+    ports: ["127.0.0.1:8000:8000"]
+    environment:
+      DATABASE_URL: postgresql://postgres:example@db/postgres
+    healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/8000"], interval: 1s, retries: 60}
+    depends_on:
+      db: {condition: service_healthy}
+  db:
+    image: postgres:18.6
     restart: unless-stopped
-    ports: ["127.0.0.1::8000"]
-    volumes:
-      - ./app.py:/app/app.py:ro
-      - data:/data
+    environment:
+      POSTGRES_PASSWORD: example
+    healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 1s, retries: 60}
+    volumes: ["db:/var/lib/postgresql"]
+
 volumes:
-  data: {}
+  db:

@@ -116,17 +116,13 @@ def test_every_block_of_the_readme_is_run():
     assert output.language == "text"
 
 
-def test_the_readme_shows_drafted_tests_and_their_advice():
-    """The output of the two commands names tests that `init` writes, and quotes Redis's facts."""
-    _, output = sections(README)["Your own cluster"]
+def test_the_readme_shows_drafted_tests():
+    """The output of the two commands names tests that `init` writes."""
+    (output,) = sections(README)["Your own application"]
     titles = re.findall(r"^(?:passed|failed)  (.+?)  ", output.code, re.MULTILINE)
     assert titles
     for title in titles:
         assert f"def test_{title.replace(' ', '_')}" in "".join(templates.ORDER)
-
-    facts = (ROOT / "harness/straybit/stores/redis/facts.toml").read_text()
-    (remedy,) = re.findall(r"To prevent it: ([^.]+)", output.code)
-    assert remedy in facts
 
 
 @pytest.mark.parametrize(

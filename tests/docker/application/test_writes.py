@@ -1,8 +1,5 @@
 """Writes through an application, each with a planted mistake and its safe twin."""
 
-from pathlib import Path
-from shutil import copytree
-
 import pytest
 from small_applications import (
     POLICY,
@@ -25,7 +22,6 @@ from straybit.chaos.workload.once import application
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
-ROOT = Path(__file__).parents[3]
 ROUTES = f"""
 def answer(request):
     _, action, id = (request.path + "/").split("/")[:3]
@@ -341,21 +337,3 @@ def test_two_lines_or_a_client_turn_the_drafted_tests_on(project):
     (project.folder / "chaos-tests/conftest.py").write_text(CLIENT)
     output = project.run("pytest chaos-tests -k waiting_job", exit_codes=[1])
     assert "the jobs were waiting in db for worker" in output
-
-
-def test_the_example_of_the_guide_goes_from_red_to_green(project):
-    """It gets the two lines of that page."""
-    copytree(ROOT / "examples/uploads", project.folder, dirs_exist_ok=True)
-    guide = (ROOT / "docs/guides/writes.md").read_text()
-    lines, failure = (
-        guide.split(f"```{kind}\n")[1].partition("```")[0] for kind in ("yaml", "text")
-    )
-    project.init()
-    with (project.folder / "chaos-tests/straybit.yaml").open("a") as description:
-        description.write(lines)
-
-    output = " ".join(project.run("pytest chaos-tests -k reboot", exit_codes=[1]).split())
-    for part in failure.split("..."):
-        assert " ".join(part.split()) in output
-    assert "OLD DATA" not in output
-    assert "4 passed" in project.run("env SYNC_UPLOADS=yes pytest chaos-tests")
