@@ -1,4 +1,13 @@
-"""Flip one bit in transit, and report who noticed, how far it spread and how long recovery took."""
+"""A fault-injection chaos harness for pytest.
+
+straybit damages the messages, disks and network of a cluster, or of a sealed copy of a compose
+application. Its tests assert that checksums detect the damage, that no data is lost, and that
+recovery stays within budget.
+
+This package is the harness, and exports the names that tests use. Its core is `chaos`, the systems
+under test are in `targets`, and the entry points are `pytest_plugin` and `cli`.
+`straybit_faults` has the proxy and the protocols, and `straybit_nodes` the model of S3.
+"""
 
 from __future__ import annotations
 
