@@ -19,6 +19,7 @@ from straybit.report.console.status import Status
 from straybit.report.console.summary import RunSummary
 from straybit.report.console.table import Row, draw_table, row_of
 from straybit.report.storm.summary import describe_checks, judge_promises
+from straybit.report.suite.gaps import list_gaps
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.story import ReportedTest
 from straybit.waiting import Wait, current_wait, waiting_for
@@ -63,6 +64,17 @@ def test_data_is_intact_only_if_all_of_it_was_read(has_unread_data, counts, cell
     accounts = (Account(faults="", has_unread_data=has_unread_data),)
     data = tuple(DataCheck(summary="", intact=count) for count in counts)
     assert row_of(ReportedTest(test="a", accounts=accounts, data=data), "passed").data == cell
+
+
+def test_a_database_that_could_not_be_read_is_a_gap():
+    """The files beside it were compared, and the test has passed."""
+    gap = "In web, straybit could not check your database /data/app.db (it cannot be copied)."
+    facts = {
+        "accounts": (Account(faults="a reboot"),),
+        "data": (DataCheck(summary="", intact=0, own_intact=60, own_unread=(gap,)),),
+    }
+    assert row_of(ReportedTest(test="a", **facts), "passed").data == "partly checked"
+    assert list(list_gaps(ReportedTest(test="a", **facts), [], name="a")) == [gap]
 
 
 def test_the_summary_for_ci_does_not_hide_unreadable_data(tmp_path):

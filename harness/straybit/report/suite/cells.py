@@ -176,9 +176,11 @@ def _describe_intact(test: ReportedTest, counts: WriteCounts) -> str:
         return f"lost only{in_stores(caches)}, a cache"
     if test.data and all(check.has_no_data for check in test.data):
         return "no data yet"
-    if not counts.intact:
-        return INTACT if any(check.own_intact for check in test.data) else NOT_CHECKED
-    return "partly checked" if counts.unchecked else INTACT
+    if not (counts.intact or any(check.own_intact for check in test.data)):
+        return NOT_CHECKED
+    lacks_writes = counts.intact and counts.unchecked
+    is_partial = lacks_writes or any(check.own_unread for check in test.data)
+    return "partly checked" if is_partial else INTACT
 
 
 def _slowest_recovery_s(test: ReportedTest) -> float | None:

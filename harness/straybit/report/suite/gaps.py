@@ -16,6 +16,8 @@ def list_gaps(test: ReportedTest, results: Sequence[PytestResult], *, name: str)
     for reason in dict.fromkeys(test.untested.values()):
         services = [name for name, own in test.untested.items() if own == reason]
         yield f"{', '.join(services)}: {reason}"
+    for check in test.data:
+        yield from check.own_unread
     yield from test.not_tested
 
     for result in results:

@@ -125,7 +125,7 @@ class OwnDataFindings(DataFindings):
         """See DataFindings."""
         checks = self.history.own_data
         amounts = {one.store: describe_files(one) or _describe_amount(one) for one in checks}
-        doubts = [*self._describe_doubts(), *self._describe_unread()]
+        doubts = [*self._describe_doubts(), *self._describe_idle_wipes()]
         doubts += [line for one in checks for line in describe_warnings(one)]
         doubts += [line for one in checks for line in _describe_objects(one)]
         caches = {layout.name for layout in self.history.workloads if layout.is_cache}
@@ -135,6 +135,7 @@ class OwnDataFindings(DataFindings):
             check,
             own_amounts=amounts,
             own_doubts=(*doubts, *[NO_DATA_YET] * is_empty),
+            own_unread=tuple(self._describe_unread()),
             own_intact=count_compared(checks),
             has_no_data=is_empty,
         )
@@ -156,7 +157,13 @@ class OwnDataFindings(DataFindings):
         for check in self.history.own_data:
             if unread := [change for change in check.changes if change.why_unread]:
                 names = name_datasets([change.dataset for change in unread])
-                yield f"in {check.owner}, straybit could not check {names} ({unread[0].why_unread})"
+                reason = unread[0].why_unread
+                yield f"In {check.owner}, straybit could not check {names} ({reason})."
+            if check.files and (reason := check.files.why_unread):
+                yield f"straybit could not check the files of {check.store} ({reason})."
+
+    def _describe_idle_wipes(self) -> Iterator[str]:
+        for check in self.history.own_data:
             for change in check.changes:
                 if (wipe := change.wipe) and not change.size:
                     yield (

@@ -33,8 +33,6 @@ def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
     """Yield a sentence for each fate of files that are not known to be data. It has no counts."""
     if (files := check.files) is None:
         return
-    if files.why_unread:
-        yield f"straybit could not check the files of {check.store} ({files.why_unread})"
     by_fate = defaultdict(list)
     for change in files.folders:
         if not change.evidence:
