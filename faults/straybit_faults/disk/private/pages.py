@@ -49,7 +49,7 @@ class FilePages:
                 for page, checksum in enumerate(checksums):
                     if after[page] != checksum:
                         lost += _lost_of_page(offset + page * BLOCK_BYTES, size=size, left=left)
-        return FileLoss(path, lost) if lost or left != size else None
+        return FileLoss(path, lost, is_empty=not left) if lost or left != size else None
 
 
 def _lost_of_page(start: int, *, size: int, left: int) -> int:

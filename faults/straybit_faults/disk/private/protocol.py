@@ -22,6 +22,7 @@ class FileLoss(msgspec.Struct, frozen=True):
     lost_bytes: int = 0
     is_gone: bool = False
     is_back: bool = False
+    is_empty: bool = False
 
 
 class CutResult(msgspec.Struct, frozen=True):

@@ -132,8 +132,9 @@ def _describe(node: str, result: CutResult, max_files: int) -> str:
     parts = list(map(_describe_loss, losses[:max_files]))
     if others := losses[max_files:]:
         files = "file" if len(others) == 1 else "files"
-        size = format_size(sum(loss.lost_bytes for loss in others))
-        parts.append(f"and {len(others):,} more {files} lost {size}")
+        lost_bytes = sum(loss.lost_bytes for loss in others)
+        fate = f"lost {format_size(lost_bytes)}" if lost_bytes else "changed"
+        parts.append(f"and {len(others):,} more {files} {fate}")
     return f"on {node}, {', '.join(parts)}"
 
 

@@ -39,9 +39,10 @@ def test_a_store_gets_more_room_only_if_the_engine_has_it():
         (PAGE * 2 + b"tail", None),
         (PAGE * 2 + b"t", FileLoss("/log", 3)),
         (bytes(4096) + PAGE + b"tail", FileLoss("/log", 4096)),
+        (b"", FileLoss("/log", 8196, is_empty=True)),
         (None, FileLoss("/log", 8196, is_gone=True)),
     ],
-    ids=["same", "shorter", "torn", "gone"],
+    ids=["same", "shorter", "torn", "empty", "gone"],
 )
 def test_a_loss_is_measured_by_content(tmp_path, after, loss):
     """A file may keep its size."""
@@ -50,4 +51,5 @@ def test_a_loss_is_measured_by_content(tmp_path, after, loss):
         (tmp_path / "log").write_bytes(data)
         return next(regular_files(tmp_path, {"": "."}))
 
-    assert FilePages(stored(PAGE * 2 + b"tail")).loss_in(after and stored(after)) == loss
+    pages = FilePages(stored(PAGE * 2 + b"tail"))
+    assert pages.loss_in(None if after is None else stored(after)) == loss

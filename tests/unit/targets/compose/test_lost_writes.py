@@ -44,6 +44,18 @@ def test_a_cause_needs_its_evidence(way, stopped, hops, more, words):
     assert words in diagnosis.cause if words else diagnosis is None
 
 
+@pytest.mark.parametrize(
+    ("is_empty", "words"),
+    [(True, "without a sync. Some file systems"), (False, "but does not sync the folder")],
+)
+def test_a_lost_rename_is_told_from_lost_content(is_empty, words):
+    """An application that syncs the file, but not its folder, gets the earlier version back."""
+    notes = KeptFile("web", "/data/notes", FileRole.RENAMED, Place.MOUNT)
+    losses = {"web": [FileLoss(notes.path, 110, is_empty=is_empty)]}
+    lost = LostWrites(keys=["a"], way=Way(files=[notes]), stopped=["web"], losses=losses)
+    assert words in lost.diagnose().cause
+
+
 def test_a_folder_stands_for_those_below_it():
     """Each upload also leaves a preview."""
     previews = UPLOADS._replace(path="/data/uploads/previews")

@@ -87,8 +87,7 @@ class LostWrites:
         if (more := len(paths) - MAX_NAMED_FILES) > 0:
             names += f", and {more:,} more"
         if kept.role is FileRole.RENAMED:
-            cause = f"{kept.container} renames a new file to {kept.path} without a sync."
-            return Diagnosis(f"{cause} {_FORGIVEN}", _REPLACE)
+            return _explain_rename(kept, loss)
         if kept.role is FileRole.REWRITTEN:
             return Diagnosis(f"{kept.container} does not sync what it writes to {names}.", _SYNC)
         start = (
@@ -171,3 +170,14 @@ class LostWrites:
             cause = f"{kept.container} had answered, but they never reached {kept.path}."
             return Diagnosis(cause, "answer only after the write or the commit has succeeded.")
         return None
+
+
+def _explain_rename(kept: KeptFile, loss: FileLoss) -> Diagnosis:
+    """Only an empty file shows that its content was not synced."""
+    renames = f"{kept.container} renames a new file to {kept.path}"
+    if loss.is_empty:
+        return Diagnosis(f"{renames} without a sync. {_FORGIVEN}", _REPLACE)
+    return Diagnosis(
+        f"{renames}, but does not sync the folder, so the power failure undid that.",
+        "call fsync on the file before you rename it, and on its folder afterwards.",
+    )
