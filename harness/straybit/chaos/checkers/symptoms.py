@@ -89,13 +89,23 @@ def has_unattributed_problem(history: TrialHistory) -> bool:
 
 
 def has_only_workload_noticed(history: TrialHistory) -> bool:
-    """Return whether some fault has shown in nothing but the workload's operations."""
+    """Return whether some fault has shown in nothing but the workload's operations on a store.
+
+    An application is no such store: each round of probes writes through it.
+    """
+    applications = (layout for layout in history.workloads if layout.is_application)
+    visitors = {node for layout in applications for node in (*layout.readers, *layout.writers)}
+
+    def find_noticing(results: Iterable[ProbeResult]) -> set[str]:
+        return {
+            result.name
+            for result in results
+            if any(problem.node not in visitors for problem in result.failures)
+        }
+
     everything = [result for one in history.rounds(TrialStage.FAULT) for result in one.results]
     by_fault = [everything, *(symptoms_of(history, period) for period in timed_outages(history))]
-    return any(
-        {result.name for result in results if result.problems} == {WORKLOAD_PROBE}
-        for results in by_fault
-    )
+    return any(find_noticing(results) == {WORKLOAD_PROBE} for results in by_fault)
 
 
 def _without_own_symptom(history: TrialHistory) -> list[FaultPeriod]:

@@ -13,7 +13,8 @@ from straybit.chaos.checkers.symptoms import unnoticed_outages
 from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.checkers.validity import why_invalid
 from straybit.chaos.errors import Retry
-from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.operations import StoreLayout, TrialStage
+from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import (
     TESTS_OWN_PROBE,
     DamagedAnswer,
@@ -258,3 +259,16 @@ class TestValidity:
         states = [reading(silent=("c",), down=("c",))]
         findings = TrialFindings(flip_history(away=("c is paused",), states=states))
         assert why_invalid(findings) == "cannot tell whether there is damage: c is paused"
+
+
+@pytest.mark.parametrize(("is_application", "recovered_s"), [(False, 29), (True, 5)])
+def test_reading_all_data_only_times_the_return_of_a_store(is_application, recovered_s):
+    """An application may take seconds for each id, which is no time of its recovery."""
+    problem = Problem(ProblemKind.UNREADABLE, "its read failed", "b")
+    symptom = probe(-2, -1, problem, name="workload", stage=TrialStage.FAULT)
+    history = flip_history(
+        faults=[outage_period()],
+        probes=[symptom, probe(4, 5, name="write"), probe(28, 29, name="read")],
+        workloads=[StoreLayout(readers=("b",), is_application=is_application)],
+    )
+    assert check_recovery(history).at_most_s == recovered_s
