@@ -54,8 +54,18 @@ def list_risks(seen: SeenApplication) -> list[str]:
     for event in _Event:
         for reason in reasons[event]:
             by_reason.setdefault(reason, f"{event.value}: {reason}.")
-    stays_down = [NOTHING_COMES_BACK] if seen.callers and not seen.with_policy else []
-    return [*by_reason.values(), *stays_down, *seen.risks]
+    return [*by_reason.values(), *_of_a_reboot(seen), *seen.risks]
+
+
+def _of_a_reboot(seen: SeenApplication) -> Iterator[str]:
+    if not seen.callers:
+        return
+    if not seen.with_policy:
+        yield NOTHING_COMES_BACK
+        return
+    stores = [service for cluster in seen.known for service in cluster.services]
+    if left_down := sorted({*stores, *seen.checked_callers}.difference(seen.with_policy)):
+        yield f"A reboot leaves {' and '.join(left_down)} down, for lack of a `restart` policy."
 
 
 def _of_lost_writes(

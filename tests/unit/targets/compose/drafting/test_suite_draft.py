@@ -500,6 +500,13 @@ def test_an_application_is_rebooted_and_replaced_as_a_whole():
     assert "a reboot or an update: those need a copy" in in_place.omissions
 
 
+def test_a_service_without_a_policy_is_a_risk():
+    """The others would come back without it."""
+    drafts = with_keys({}, {"a": "postgres"}, callers={"edge": WEB}, with_policy=["edge"])
+    assert drafts.risks == ["A reboot leaves a down, for lack of a `restart` policy."]
+    assert not with_keys({}, {"a": "postgres"}, callers={"b": WEB}, with_policy="ab").risks
+
+
 def test_callers_must_follow_while_the_leader_is_dead():
     """Without any, that call would be an error."""
     assert "callers=True" in with_keys(callers={"edge": WEB}).tests
