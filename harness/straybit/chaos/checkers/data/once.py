@@ -170,10 +170,13 @@ class WriteOnceFindings(DataFindings):
         if not (count := _count_within_reach(ledgers)):
             return
         subject = "write is" if count == 1 else "writes are"
-        nodes = sorted({node for ledger in ledgers for node in ledger.read_through})
-        through = nodes[0] if len(nodes) == 1 else f"{len(nodes)} nodes"
-        yield f"{count:,} acknowledged {subject} intact, read through {through}"
         names = {layout.name for layout in self.layouts if layout.is_application}
+        of_stores = [ledger for ledger in ledgers if ledger.store not in names]
+        nodes = sorted({node for ledger in of_stores for node in ledger.read_through})
+        through = nodes[0] if len(nodes) == 1 else f"{len(nodes)} nodes"
+        if not of_stores:
+            through = "the application"
+        yield f"{count:,} acknowledged {subject} intact, read through {through}"
         for ledger in (one for one in ledgers if one.store in names and len(ledgers) > 1):
             yield f"{len(ledger.intact):,} of them went through {ledger.store}"
         if shards := [node for layout in self.layouts for node in shards_of(layout)]:

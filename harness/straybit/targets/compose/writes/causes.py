@@ -11,9 +11,10 @@ from straybit.chaos.history.records import Diagnosis
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way
 from straybit_faults.disk.private.protocol import FileLoss
 
-MAX_NAMED_FILES = 3
-
-_SYNC = "call fsync on the file, and then on its folder, before you answer."
+_SYNC = (
+    "call fsync on the file, and then on its folder, before you answer. "
+    "If the code is not yours, look for a setting that does that."
+)
 _REPLACE = "write a new file, call fsync on it, rename it, and call fsync on the folder."
 _ACKNOWLEDGE_LATE = "acknowledge a job only when it is done. In Celery, that is `task_acks_late`."
 _KEEP_JOBS = (
@@ -82,10 +83,7 @@ class LostWrites:
             return None
         kept, loss = plain[0]
         fate = "gone" if loss.is_gone else "empty"
-        paths = [one.path for _, one in plain]
-        names = ", ".join(paths[:MAX_NAMED_FILES])
-        if (more := len(paths) - MAX_NAMED_FILES) > 0:
-            names += f", and {more:,} more"
+        names = f"{loss.path} and others" if len(plain) > 1 else loss.path
         if kept.role is FileRole.RENAMED:
             return _explain_rename(kept, loss)
         if kept.role is FileRole.REWRITTEN:
