@@ -184,7 +184,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `was_outage` means that every write during the faults has failed.
     `own_data` says where the data that straybit has not written was not checked.
     `own_amounts` says how much of it was, by store, and `own_doubts` what that left open.
-    `own_unread` has a sentence on each part of it that could not be read.
+    `own_unread` has a sentence on each part that could not be read, although all worked again.
     `own_intact` counts the files and the rows of SQLite that were compared.
     `has_no_data` means that the whole application had nothing of its own to lose.
     `promises` are those about messages.

@@ -71,7 +71,7 @@ def test_a_login_with_few_rights_gets_a_verdict(project):
 
     output = expect_verdicts(project, {KILL: "passed"})
     assert "compared 50 rows" in output
-    assert "could not check your table shop.public.orders (" in output
+    assert "could not check your table shop.public.orders in " in output
 
 
 def test_a_busy_application_raises_no_alarm(project):

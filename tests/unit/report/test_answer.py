@@ -80,6 +80,15 @@ def test_a_fault_is_only_safe_if_no_test_of_it_says_otherwise():
     ]
 
 
+def test_refused_data_needs_a_backup():
+    """The test passes, since the server has noticed the damage."""
+    cells = {"data": "some unreadable", "setbacks": ("node stays down",), "has_unread_data": True}
+    assert lines_of([ran("rot", "passed", "the rot", **cells)])[-1] == (
+        "  No wrong data was returned after the rot (node stays down; data: some unreadable). "
+        "Only a backup brings that data back."
+    )
+
+
 def test_only_the_first_gaps_are_in_the_short_answer():
     """It says how many others there are."""
     tests, gaps = [ran("kill", "passed", "the kill")], [f"gap {number}" for number in range(18)]

@@ -68,13 +68,13 @@ def test_data_is_intact_only_if_all_of_it_was_read(has_unread_data, counts, cell
 
 def test_a_database_that_could_not_be_read_is_a_gap():
     """The files beside it were compared, and the test has passed."""
-    gap = "In web, straybit could not check your database /data/app.db (it cannot be copied)."
+    gap = "straybit could not check your database /data/app.db in web (it cannot be copied)"
     facts = {
         "accounts": (Account(faults="a reboot"),),
         "data": (DataCheck(summary="", intact=0, own_intact=60, own_unread=(gap,)),),
     }
     assert row_of(ReportedTest(test="a", **facts), "passed").data == "partly checked"
-    assert list(list_gaps(ReportedTest(test="a", **facts), [], name="a")) == [gap]
+    assert list(list_gaps(ReportedTest(test="a", **facts), [], name="a")) == [f"{gap}."]
 
 
 def test_the_summary_for_ci_does_not_hide_unreadable_data(tmp_path):

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.journal.attempts import AttemptSummary
 from straybit.journal.records import Explanation, Finding, SuiteTest
 from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
 from straybit.report.facts import OWN_DEFENCES
@@ -152,18 +153,24 @@ def _describe_safe(tests: Sequence[SuiteTest]) -> Iterator[str]:
         if test.status != PASSED or summary.saw_harm or test.earlier_summaries
         for phrase in summary.phrases
     }
-    faults: dict[tuple[str, tuple[str, ...], bool], dict[str, None]] = defaultdict(dict)
+    faults: dict[tuple[str, str], dict[str, None]] = defaultdict(dict)
     for _, summary in summaries:
         for phrase in summary.phrases:
             if phrase not in doubtful:
-                faults[summary.data, summary.setbacks, "Disaster" in summary.faults][phrase] = None
-    for (data, setbacks, is_restore), phrases in faults.items():
-        after = f"after {'; '.join(phrases)}"
-        if setbacks:
-            yield f"No wrong data was returned {after} ({', '.join(setbacks)}; data: {data})."
-        elif data == INTACT and is_restore:
-            yield f"The data from before the backup was back, and all worked again, {after}."
-        elif data == INTACT:
-            yield f"No data was lost, and all worked again, {after}."
-        else:
-            yield f"All worked again {after} (data: {data})."
+                faults[_describe_result(summary)][phrase] = None
+    for (beginning, end), phrases in faults.items():
+        yield f"{beginning} after {'; '.join(phrases)}{end}"
+
+
+def _describe_result(summary: AttemptSummary) -> tuple[str, str]:
+    """Return what comes before and after the faults in the sentence on a pass."""
+    if summary.setbacks:
+        end = f" ({', '.join(summary.setbacks)}; data: {summary.data})."
+        if summary.has_unread_data:
+            end += " Only a backup brings that data back."
+        return "No wrong data was returned", end
+    if summary.data != INTACT:
+        return "All worked again", f" (data: {summary.data})."
+    if "Disaster" in summary.faults:
+        return "The data from before the backup was back, and all worked again,", "."
+    return "No data was lost, and all worked again,", "."

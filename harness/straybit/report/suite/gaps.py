@@ -17,7 +17,7 @@ def list_gaps(test: ReportedTest, results: Sequence[PytestResult], *, name: str)
         services = [name for name, own in test.untested.items() if own == reason]
         yield f"{', '.join(services)}: {reason}"
     for check in test.data:
-        yield from check.own_unread
+        yield from (f"{sentence}." for sentence in check.own_unread)
     yield from test.not_tested
 
     for result in results:

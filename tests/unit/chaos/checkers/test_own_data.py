@@ -23,7 +23,7 @@ from straybit.chaos.history.survey import Dataset
 from straybit.lost_time import LostTime
 from straybit.outcome import Outcome
 
-from ..histories import REVERTED, outage_history
+from ..histories import REVERTED, outage_history, probe
 
 
 @pytest.mark.parametrize(("budgets", "outcome"), [(1.5, Outcome.INVALID), (2.5, Outcome.DEGRADED)])
@@ -112,3 +112,15 @@ def test_an_application_without_rows_and_mounted_files_has_no_data(files, is_emp
     history = outage_history()
     history.own_data = (OwnDataCheck(store="web", item="file", service="web", files=files),)
     assert record_data(history, zero=0).has_no_data == is_empty
+
+
+@pytest.mark.parametrize("problems", [(), ("web is down",)])
+def test_unread_files_are_a_gap_unless_their_service_is_down(problems):
+    """Otherwise, a note is enough."""
+    history = outage_history(probes=[probe(0, 1, *problems)])
+    files = FileCheck(why_unread="they cannot be listed")
+    history.own_data = (OwnDataCheck(store="web", item="file", service="web", files=files),)
+    check = record_data(history, zero=0)
+    sentence = "straybit could not check the files of web (they cannot be listed)"
+    assert (sentence in check.own_doubts) == bool(problems)
+    assert (sentence in check.own_unread) != bool(problems)

@@ -131,11 +131,14 @@ class OwnDataFindings(DataFindings):
         caches = {layout.name for layout in self.history.workloads if layout.is_cache}
         has_read_stores = {one.name for one in self.history.surveys} <= {*amounts, *caches}
         is_empty = has_read_stores and lacks_data(checks) and not self.proven
+        unread = list(self._describe_unread())
+        if self.history.probes and self.history.probes[-1].problems:  # the result says that
+            doubts, unread = [*doubts, *unread], []
         return msgspec.structs.replace(
             check,
             own_amounts=amounts,
             own_doubts=(*doubts, *[NO_DATA_YET] * is_empty),
-            own_unread=tuple(self._describe_unread()),
+            own_unread=tuple(unread),
             own_intact=count_compared(checks),
             has_no_data=is_empty,
         )
@@ -158,9 +161,9 @@ class OwnDataFindings(DataFindings):
             if unread := [change for change in check.changes if change.why_unread]:
                 names = name_datasets([change.dataset for change in unread])
                 reason = unread[0].why_unread
-                yield f"In {check.owner}, straybit could not check {names} ({reason})."
+                yield f"straybit could not check {names} in {check.owner} ({reason})"
             if check.files and (reason := check.files.why_unread):
-                yield f"straybit could not check the files of {check.store} ({reason})."
+                yield f"straybit could not check the files of {check.store} ({reason})"
 
     def _describe_idle_wipes(self) -> Iterator[str]:
         for check in self.history.own_data:
