@@ -337,3 +337,15 @@ def test_two_lines_or_a_client_turn_the_drafted_tests_on(project):
     (project.folder / "chaos-tests/conftest.py").write_text(CLIENT)
     output = project.run("pytest chaos-tests -k waiting_job", exit_codes=[1])
     assert "the jobs were waiting in db for worker" in output
+
+
+def test_a_folder_of_the_host_gets_the_test_of_a_full_disk(project):
+    """In the copy, it is a volume like any other."""
+    web = with_files(ONE_FILE, syncs=True, target="/data/notes")["web"]
+    (project.folder / "data").mkdir()
+    project.write({"web": web | {"volumes": ["./data:/data"]}})
+    project.init()
+    with project.description.open("a") as description:
+        description.writelines(f"  {key}: {PAIR[key]}\n" for key in PAIR)
+    output = project.run("pytest chaos-tests -k full_disk", exit_codes=[1])
+    assert "web empties /data/notes before it writes the new content" in output

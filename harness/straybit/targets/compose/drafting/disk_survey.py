@@ -47,9 +47,8 @@ class DiskSurvey:
         unmounted = self._disks.finder.unmounted_data(sorted(self._services.names))
         is_copy = self._services.copy is not None
         add_volumes = {} if is_copy else _choose_volumes(unmounted)
-        scope, folders = self._disks.finder.with_copies(
-            [*stores, *own_stores, *seen.s3], add_volumes
-        )
+        copied = list(seen.images) if is_copy else [*stores, *own_stores, *seen.s3]
+        scope, folders = self._disks.finder.with_copies(copied, add_volumes)
         copy_mounts = self._choose_copies(folders, seen.clusters)
         why_none = self._why_no_rot()
         reasons = {service: why_none or scope.why_not(service) for service in seen.images}
