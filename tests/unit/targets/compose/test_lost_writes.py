@@ -2,14 +2,19 @@
 
 import pytest
 
+from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.own_data import Place
+from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.workload.connections.backlog import MAX_BACKLOG_S, Backlog
 from straybit.targets.compose.description.copy_key import may_have_writes
 from straybit.targets.compose.description.description import KEY, Description, description_in
+from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.writes.causes import LostWrites
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way, without_logs
 from straybit_faults.disk.private.protocol import FileLoss
+
+from ...chaos.histories import outage_history, outage_period
 
 ENQUEUED, DELIVERED = Hop("web", "queue", True), Hop("worker", "queue", False)
 INSERTED = Hop("web", "db", True)
@@ -118,3 +123,18 @@ def test_the_tests_with_writes_are_only_left_out_if_there_are_none(
     (tmp_path / "compose.yaml").write_text(f"services: {{}}\n{shared}")
     (tmp_path / "straybit.yaml").write_text(f"x-straybit-for: compose.yaml\nx-straybit:\n{own}")
     assert may_have_writes(tmp_path / "straybit.yaml") == has_writes
+
+
+def test_what_keeps_a_service_down_is_explained_first():
+    """The failure's first sentence is about that, and not about the writes."""
+    obstacle = Diagnosis("db has no policy.", "give it one.")
+    history = outage_history(faults=[outage_period(obstacle=obstacle)])
+    of_writes = {"the application": ["Its files are gone."]}
+    lines = explain_history(
+        history, [Risk.NO_RECOVERY], processes={}, groups={}, of_writes=of_writes
+    )
+    assert list(lines) == [
+        "Likely cause: db has no policy.",
+        "To prevent it: give it one.",
+        "Its files are gone.",
+    ]

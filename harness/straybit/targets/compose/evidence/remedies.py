@@ -66,13 +66,13 @@ def explain_history(
 
     `of_writes` has the lines for the stores that stand for the application.
     """
-    for lines in () if history.has_restore else of_writes.values():
-        yield from lines
     obstacles = [period.obstacle for period in history.periods if period.obstacle]
     if obstacles and any(risk in risks for risk in _OF_RECOVERY):
         for obstacle in obstacles:
             yield from _explain(obstacle)
         risks = [risk for risk in risks if risk not in _OF_RECOVERY]
+    for lines in () if history.has_restore else of_writes.values():
+        yield from lines
 
     callers = {risk: find_failed_dependent(history, risk) for risk in risks}
     for caller in dict.fromkeys(filter(None, callers.values())):

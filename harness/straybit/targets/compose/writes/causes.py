@@ -88,12 +88,12 @@ class LostWrites:
             return _explain_rename(kept, loss)
         if kept.role is FileRole.REWRITTEN:
             return Diagnosis(f"{kept.container} does not sync what it writes to {names}.", _SYNC)
-        start = (
-            f"the row is still in {self._row}, but its file is" if self._row else "their files are"
-        )
-        cause = (
-            f"{start} {fate}, since {kept.container} never synced {'it' if self._row else 'them'}"
-        )
+        if self._row:
+            loss_of_files = f"the row is still in {self._row}, but its file is {fate}"
+            cause = f"{loss_of_files}, since {kept.container} never synced it"
+        else:
+            loss_of_files = f"the files of the latest writes are {fate}"
+            cause = f"{loss_of_files}, since {kept.container} never synced them"
         return Diagnosis(f"{cause}: {names}.", _SYNC)
 
     def _rewritten(self) -> Diagnosis | None:
