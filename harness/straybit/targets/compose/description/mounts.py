@@ -75,3 +75,13 @@ def describe_move(service: str, folder: str) -> str:
         f"Run `docker compose cp -a {place} saved` before the next `up`, "
         f"and `docker compose cp -a saved/. {place}` after it"
     )
+
+
+def describe_database_move(service: str, folder: str) -> str:
+    """Like `describe_move`. A database must not be open during either copy."""
+    name, place = shlex.quote(service), shlex.quote(f"{service}:{folder}")
+    return (
+        f"Before the next `up`, run `docker compose stop {name}`, "
+        f"`docker compose cp -a {place} saved`, `docker compose create {name}` "
+        f"and `docker compose cp -a saved/. {place}`"
+    )

@@ -12,7 +12,7 @@ import msgspec
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.history.own_data import Place
-from straybit.targets.compose.description.mounts import describe_move
+from straybit.targets.compose.description.mounts import describe_database_move, describe_move
 from straybit.targets.compose.evidence.own_data_advice import suggest_volumes
 
 FORMAT = 1
@@ -30,6 +30,8 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
     files: int
     size: int
     is_data: bool = True
+    point: str = ""
+    """Where the volume of a store is mounted, if it has one."""
 
     @property
     def survives(self) -> bool:
@@ -46,9 +48,16 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
     def describe_risk(self) -> str:
         """Return why a new container loses it, with the line that prevents that."""
-        folder = dirname(self.path) if self.kind == "sqlite" else self.path
+        if self.kind == "store":
+            folder = self.point or self.path
+            move = "That starts it empty, so take a backup first, and restore it afterwards"
+        elif self.kind == "sqlite":
+            folder = dirname(self.path)
+            move = describe_database_move(self.service, folder)
+        else:
+            folder = self.path
+            move = describe_move(self.service, folder)
         remedy = suggest_volumes(self.service, [folder])
-        move = describe_move(self.service, folder)
         return f"{self}, which is {self.place}. Add `{remedy}`. {move}"
 
 
@@ -71,8 +80,9 @@ def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
 
 def as_json(places: Sequence[DataPlace]) -> bytes:
     """Return the list as `init --data-json` writes it."""
-    entries = [
-        msgspec.structs.asdict(one) | {"place": one.place.name.lower(), "survives": one.survives}
-        for one in places
-    ]
+    entries = []
+    for one in places:
+        entry = msgspec.structs.asdict(one)
+        del entry["point"]
+        entries.append(entry | {"place": one.place.name.lower(), "survives": one.survives})
     return msgspec.json.format(msgspec.json.encode({"format": FORMAT, "data": entries})) + b"\n"

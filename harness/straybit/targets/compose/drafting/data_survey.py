@@ -61,6 +61,7 @@ def _find_store(services: ComposeServices, name: str, census: Census) -> Iterato
             files=len(sizes),
             size=sum(sizes),
             is_data=bool(marked),
+            point=census.point_of(folder),
         )
 
 

@@ -17,7 +17,7 @@ from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore
-from straybit.targets.compose.description.mounts import describe_move
+from straybit.targets.compose.description.mounts import describe_database_move, describe_move
 
 _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 
@@ -119,7 +119,8 @@ def explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterato
         yield CauseLine(f"{service} keeps data in {folder}, which is {places[folder]}.")
     yield RemedyLine(f"add this to what {service} has, and the name to the top-level `volumes`:")
     yield AsideLine(f"    {suggest_volumes(service, folders)}")
-    yield from (AsideLine(f"{describe_move(service, folder)}.") for folder in folders)
+    move = describe_database_move if check.files is None else describe_move
+    yield from (AsideLine(f"{move(service, folder)}.") for folder in folders)
     if check.files and (unused := check.files.unused_points):
         yield f"Its volume at {unused[0]} has no files. That may be meant for this data."
 
