@@ -217,6 +217,24 @@ def test_a_page_shows_that_a_file_is_data(start, answer, words):
     assert words in message
 
 
+def test_uploads_that_are_lost_with_their_rows_are_named(start, project):
+    """The commands of the failure then move the database into its new volume."""
+    services = gallery(file="/app/data/photos.db", uploads="/srv/uploads")
+    project.write(services, volumes={"data": {}})
+    upload_in_original(project)
+    message = failure_of(start(services, DESCRIPTION, volumes=["data"]), DownAndUp())
+    assert "web keeps data in /srv/uploads, which is in no volume" in message
+
+    mended = gallery(file="/app/data/photos.db", mounts=["photos:/app/data"])
+    project.write(mended, volumes={"data": {}, "photos": {}})
+    (advice,) = re.findall(r"Before the next `up`, run (.*)", message)
+    for command in [*re.findall("`docker compose (.*?)`", advice), "up --detach"]:
+        project.run(f"{original_of(project)} {command}")
+    select = "print(*sqlite3.connect('/app/data/photos.db').execute('select path from photos'))"
+    rows = project.run(f'{original_of(project)} exec -T web python -c "import sqlite3; {select}"')
+    assert rows.count("photo-") == 1
+
+
 def test_init_lists_the_data_and_an_empty_application_is_not_intact(project):
     """The draft turns red once the application has been used."""
     services = gallery(file="/app/data/photos.db", uploads="/srv/uploads")

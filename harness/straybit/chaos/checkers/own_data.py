@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.messages.wording import count_of
+from straybit.chaos.checkers.stores import nodes_of, service_of_node
 from straybit.chaos.history.own_data import (
     ApplicationActivity,
     DatasetChange,
@@ -71,6 +72,14 @@ def was_restored(check: OwnDataCheck, history: TrialHistory) -> bool:
     """Return whether its data was lost in a disaster. In 0.9, only the layouts said so."""
     stores = history.workloads
     return check.is_restored or any(one.backup and one.name == check.store for one in stores)
+
+
+def was_left_behind(check: OwnDataCheck, history: TrialHistory) -> bool:
+    """Return whether its store has started without its data. The application then sets it up."""
+    diagnoses = (period.diagnosis for period in history.periods if period.diagnosis)
+    emptied = {service for one in diagnoses if one.has_left_data for service in one.services}
+    layouts = (one for one in history.workloads if one.name == check.store)
+    return any(service_of_node(node) in emptied for one in layouts for node in nodes_of(one))
 
 
 def _harm_to_objects(lost: LostObjects, check: OwnDataCheck) -> DatasetHarm:
@@ -231,6 +240,12 @@ class _Rules:
             is_suspect = (change.wipe or change.was_replaced) and not change.same_values
             excuse = "a start has wiped it, and it has as many other rows now"
             return self._harm(Risk.LOST_OLD_DATA, loss, excuse=excuse) if is_suspect else None
+        if was_left_behind(self.check, self.history):
+            return self._harm(Risk.LOST_OLD_DATA, loss, may_pass=False)
+        return self._blame_start(loss, application)
+
+    def _blame_start(self, loss: str, application: ApplicationActivity) -> DatasetHarm | None:
+        change = self.change
         if change.is_inherited:
             loss += " in your own application"
         if wipe := change.wipe:

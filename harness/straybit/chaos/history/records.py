@@ -49,6 +49,8 @@ class Diagnosis(msgspec.Struct, frozen=True):
     cause: str
     remedy: str
     services: tuple[str, ...] = ()
+    has_left_data: bool = False
+    """Whether their new containers have started without the data."""
 
 
 class FaultPeriod(msgspec.Struct, kw_only=True):

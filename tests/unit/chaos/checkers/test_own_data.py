@@ -18,12 +18,12 @@ from straybit.chaos.history.own_data import (
     Place,
     Wipe,
 )
-from straybit.chaos.history.records import MachineLoad
+from straybit.chaos.history.records import Diagnosis, MachineLoad
 from straybit.chaos.history.survey import Dataset
 from straybit.lost_time import LostTime
 from straybit.outcome import Outcome
 
-from ..histories import REVERTED, outage_history, probe
+from ..histories import REVERTED, outage_history, outage_period, probe
 
 
 @pytest.mark.parametrize(("budgets", "outcome"), [(1.5, Outcome.INVALID), (2.5, Outcome.DEGRADED)])
@@ -124,3 +124,19 @@ def test_unread_files_are_a_gap_unless_their_service_is_down(problems):
     sentence = "straybit could not check the files of web (they cannot be listed)"
     assert (sentence in check.own_doubts) == bool(problems)
     assert (sentence in check.own_unread) != bool(problems)
+
+
+@pytest.mark.parametrize("has_left_data", [False, True])
+def test_the_first_migration_of_an_empty_store_is_not_blamed(has_left_data):
+    """It may drop each table before it creates that."""
+    diagnosis = Diagnosis("", "", ("a",), has_left_data=has_left_data)
+    history = outage_history(
+        faults=[outage_period(diagnosis=diagnosis)],
+        workloads=[StoreLayout(name="db", readers=("a",))],
+    )
+    loss = {"size": 5, "sampled": 5, "missing": 5, "size_after": 0}
+    change = DatasetChange(dataset=Dataset("table", "notes"), wipe=DROP, **loss)
+    check = OwnDataCheck(store="db", item="row", changes=(change,), application=STARTED)
+    (harm,) = judge_own_data(check, history)
+    assert not harm.excuse
+    assert harm.wipe == (None if has_left_data else DROP)

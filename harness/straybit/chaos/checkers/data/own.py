@@ -17,7 +17,7 @@ from straybit.chaos.checkers.data.own_files import (
 )
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext, Risk
 from straybit.chaos.checkers.messages.wording import count_of
-from straybit.chaos.checkers.own_data import DatasetHarm, judge_own_data
+from straybit.chaos.checkers.own_data import DatasetHarm, judge_own_data, was_left_behind
 from straybit.chaos.checkers.stores import about_store
 from straybit.chaos.history.operations import StoreLayout
 from straybit.chaos.history.own_data import OwnDataCheck
@@ -167,12 +167,14 @@ class OwnDataFindings(DataFindings):
 
     def _describe_idle_wipes(self) -> Iterator[str]:
         for check in self.history.own_data:
-            for change in check.changes:
-                if (wipe := change.wipe) and not change.size:
-                    yield (
-                        f"at its start, {wipe.service} sends `{wipe.statement}`. "
-                        f"That lost nothing, since {name_datasets([change.dataset])} was empty"
-                    )
+            idle = [change for change in check.changes if change.wipe and not change.size]
+            if idle and not was_left_behind(check, self.history):
+                wipe, names = idle[0].wipe, name_datasets([change.dataset for change in idle])
+                assert wipe is not None
+                yield (
+                    f"at its start, {wipe.service} sends `{wipe.statement}`. "
+                    f"That lost nothing, since {names} was empty"
+                )
 
 
 _UNPROVEN = {

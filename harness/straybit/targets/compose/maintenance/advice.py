@@ -43,7 +43,8 @@ def diagnose(containers: Sequence[LeftBehind], taken: Collection[str] = ()) -> D
         lines.append("Replicas cannot share these, so give each a service of its own.")
     lines.append("That change replaces the containers, too. First save any data that you need.")
     lines.append("A cache that may start empty needs no change.")
-    return Diagnosis(cause, "\n".join(lines), tuple(one.service for one in services))
+    names = tuple(one.service for one in services)
+    return Diagnosis(cause, "\n".join(lines), names, has_left_data=True)
 
 
 def _causes(one: LeftBehind) -> Iterator[str]:

@@ -21,6 +21,7 @@ from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.own_data.databases import DatabaseWatch, SqliteFile
 from straybit.targets.compose.own_data.fates import FileHistory
 from straybit.targets.compose.own_data.files import FileWatch
+from straybit.targets.compose.own_data.mentions import FileNames
 from straybit.targets.compose.own_data.reader import (
     FileReader,
     list_storages,
@@ -50,6 +51,7 @@ class ApplicationData:
         self._stores = stores
         self._histories: dict[str, FileHistory] = defaultdict(FileHistory)
         self._databases: dict[tuple[str, str], SqliteFile] = {}
+        self._named_at_first: dict[str, set[str]] = {}
         self._spared: Mapping[str, Sequence[str]] = {}
 
     @cached_property
@@ -111,12 +113,14 @@ class ApplicationData:
         """Read all before the baseline runs, which then show what changes by itself."""
         if not self._services.description.own_data:
             return
-        for name, census in self.take_censuses(self._names).items():
-            if isinstance(census, Census):
-                self._histories[name].add(census)
-                for file in self._databases_in(name, census):
-                    with suppress(OSError, BackendError):  # each trial reports that
-                        file.read_at_rest()
+        results = self.take_censuses(self._names)
+        censuses = {name: one for name, one in results.items() if isinstance(one, Census)}
+        for name, census in censuses.items():
+            self._histories[name].add(census)
+            for file in self._databases_in(name, census):
+                with suppress(OSError, BackendError):  # each trial reports that
+                    file.read_at_rest()
+        self._learn_names(censuses)
         for store in self._stores:
             if store.data.has_tables:
                 traffic = StoreTraffic(self._services, self._links, store)
@@ -151,6 +155,17 @@ class ApplicationData:
         return self.take_censuses([name])[name]
 
     # -- who names a file --------------------------------------------------------------------------
+
+    def _learn_names(self, censuses: Mapping[str, Census]) -> None:
+        at_risk = {name: census.list_old_without_volume() for name, census in censuses.items()}
+        if any(at_risk.values()):
+            rows = list(self.read_rows())
+            for name, paths in at_risk.items():
+                self._named_at_first[name] = FileNames(paths, censuses[name].files).find_in(rows)
+
+    def named_at_first(self, name: str) -> Collection[str]:
+        """See `References`."""
+        return self._named_at_first.get(name, ())
 
     def read_rows(self) -> Iterator[str]:
         """See `References`."""

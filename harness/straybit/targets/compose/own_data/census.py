@@ -61,6 +61,11 @@ class Census:
         """Return the kind of its storage."""
         return self.storages[self.point_of(path)].place
 
+    def list_old_without_volume(self) -> list[str]:
+        """Return the files from before its start that a new container would not have."""
+        old = (path for path, status in self.files.items() if status.written < self.started)
+        return [path for path in old if self.place_of(path) is not Place.MOUNT]
+
     def size_of_database(self, path: str) -> int:
         """Return its bytes, with those of its log."""
         parts = filter(None, (self.all_files.get(path + one) for one in _BESIDE_DATABASE))

@@ -29,6 +29,9 @@ class References(Protocol):
     def read_rows(self) -> Iterable[str]:
         """Return the texts in a sample of all tables."""
 
+    def named_at_first(self, name: str) -> Collection[str]:
+        """Return the old files in no lasting volume that rows named before the first trial."""
+
     def read_links(self) -> Mapping[str, Callable[[], None]]:
         """Return the addresses in the pages that are checked, each with what requests it."""
 
@@ -103,7 +106,7 @@ class FileWatch:
                 started=int(details.state.started_unix * 1e9),
             )
             fates = resting.find_fates(after)
-            named = self._find_named(resting, fates, reader)
+            named = self._find_named(resting, fates, reader, after.discarded)
             in_layer = [path for path in fates if census.point_of(path) == LAYER]
             folders = reader.inspect(_folders_above(in_layer))
         new = {folder for folder, status in folders.items() if status is None}
@@ -123,16 +126,26 @@ class FileWatch:
         )
 
     def _find_named(
-        self, resting: RestingFiles, fates: Mapping[str, FileFate], reader: FileReader
+        self,
+        resting: RestingFiles,
+        fates: Mapping[str, FileFate],
+        reader: FileReader,
+        discarded: Collection[str],
     ) -> dict[str, str]:
-        """The rows and pages are read now, since the application may have deleted both."""
+        """The rows and pages are read now, since the application may have deleted both.
+
+        Where a new container has lost the files, it may have lost their rows, too.
+        """
         lost = _lost_among(fates)
         if resting.is_restored:
             lost += [path for path, fate in fates.items() if fate is FileFate.CORRUPT]
         if not lost:
             return {}
+        point_of = resting.census.point_of
         names = FileNames(lost, [*resting.census.files, *resting.recent])
         by_rows = names.find_in(self.references.read_rows())
+        earlier = self.references.named_at_first(self.store)
+        by_rows.update(one for one in lost if one in earlier and point_of(one) in discarded)
         by_pages = self._find_in_pages(names, reader)
         evidence = dict.fromkeys(by_pages, "which a page names")
         return evidence | dict.fromkeys(by_rows, "which a row names")
