@@ -161,4 +161,5 @@ def _announce_attempt(item: pytest.Item, attempts: Attempts) -> None:
         what_follows += f", in slow motion by {attempts.speed.factor}"
     if attempts.runs_alone:
         what_follows = "It runs once more, alone"
-    announce(f"{item.name} has no verdict: {attempts.why_again}. {what_follows}.")
+    reason = attempts.why_again.removesuffix(".")
+    announce(f"{item.name} has no verdict: {reason}. {what_follows}.")

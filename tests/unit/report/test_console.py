@@ -15,6 +15,7 @@ from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
 from straybit.quoting.complaints import Complaint
 from straybit.report.console.accounts import Account
 from straybit.report.console.failure import explain_error
+from straybit.report.console.harm import join_clauses
 from straybit.report.console.status import Status
 from straybit.report.console.summary import RunSummary
 from straybit.report.console.table import Row, draw_table, row_of
@@ -127,3 +128,10 @@ def test_a_quoted_line_keeps_whole_words():
     """Dots show where it was cut."""
     brief = Complaint("db", "alphabet " * 30 + "corrupt" + " alphabet" * 30).brief
     assert set(brief.split()) == {"...", "alphabet", "corrupt"}
+
+
+def test_clauses_with_commas_are_kept_apart():
+    """A headline may name three kinds of harm."""
+    assert join_clauses(["a was lost", "b crashed"]) == "a was lost and b crashed"
+    clauses = ["a was lost", "b had recovered, but c had not"]
+    assert join_clauses(clauses) == "a was lost; b had recovered, but c had not"

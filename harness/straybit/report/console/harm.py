@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
@@ -25,7 +25,13 @@ _OF_CALLERS = {
 def summarize_harm(findings: TrialFindings, risks: Collection[Risk]) -> str:
     """Name the faults and each of these kinds of harm, without a full stop."""
     harm = [*_to_data(findings, risks), *_to_service(findings, risks)]
-    return after_faults(findings, join_phrases(harm))
+    return after_faults(findings, join_clauses(harm))
+
+
+def join_clauses(clauses: Sequence[str]) -> str:
+    """Commas could not separate clauses that have some of their own."""
+    has_commas = any(", " in clause for clause in clauses)
+    return "; ".join(clauses) if has_commas else join_phrases(clauses)
 
 
 def after_faults(findings: TrialFindings, clause: str) -> str:
