@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
-from straybit.chaos.checkers.dependents import find_failed_dependent, has_hit_store
+from straybit.chaos.checkers.dependents import find_failed_dependent, has_store_returned
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.keys.harm import Harm, check_keys
 from straybit.chaos.checkers.keys.logs import hot_key_logs
@@ -122,7 +122,7 @@ def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[st
     history = findings.history
     callers = {risk: find_failed_dependent(history, risk) for risk in risks}
     for risk, caller in callers.items():
-        is_after_store = risk is not Risk.NO_FAILOVER and has_hit_store(history)
+        is_after_store = risk is not Risk.NO_FAILOVER and has_store_returned(history)
         if caller:
             yield "the store had recovered, but " * is_after_store + _OF_CALLERS[risk].format(
                 caller

@@ -6,9 +6,11 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.history.visitor import APPLICATION
 from straybit.chaos.workload.connections.backlog import MAX_BACKLOG_S, Backlog
 from straybit.targets.compose.description.copy_key import may_have_writes
 from straybit.targets.compose.description.description import KEY, Description, description_in
+from straybit.targets.compose.evidence.caller_advice import explain_caller
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.writes.causes import LostWrites
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way, without_logs
@@ -138,3 +140,11 @@ def test_what_keeps_a_service_down_is_explained_first():
         "To prevent it: give it one.",
         "Its files are gone.",
     ]
+
+
+def test_an_application_is_only_blamed_if_its_store_has_its_data():
+    """It then gets the advice for a caller, and not that for a proxy."""
+    _, remedy = explain_caller(outage_history(), APPLICATION)
+    assert "let it connect again" in remedy
+    emptied = outage_period(diagnosis=Diagnosis("", "", ("b",), has_left_data=True))
+    assert not list(explain_caller(outage_history(faults=[emptied]), APPLICATION))
