@@ -6,10 +6,13 @@ SAMPLE ?= 1000
 LANES ?= 2
 
 ### Measurements
-.PHONY: public-images compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
+.PHONY: public-images products compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
 .PHONY: bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
 compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md, row by row; STORE names the rows; run it under .ci/engine
 	$(BIN)/python benchmarks/matrix.py $(STORE)
+
+products: image $(VENV)/.dev ## write the table of real products in docs/results/products.md; PRODUCTS names the rows; run it under .ci/engine
+	$(BIN)/python benchmarks/products/measure.py $(PRODUCTS)
 
 PUBLIC_STORES := $(or $(STORE),consul elasticsearch etcd kafka minio mongodb mysql nats opensearch postgres rabbitmq redis)
 PUBLIC_TESTS := $(PUBLIC_STORES:%=tests/stores/%/test_live.py) $(if $(filter postgres,$(PUBLIC_STORES)),tests/docker/application/test_tutorial.py)

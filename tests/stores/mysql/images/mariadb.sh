@@ -30,6 +30,11 @@ first_statements() {
 }
 
 if [[ ! -e /var/lib/mysql/mysql ]]; then
+    for name in DATABASE USER PASSWORD ROOT_PASSWORD RANDOM_ROOT_PASSWORD; do
+        older=MYSQL_$name
+        [[ ! ${!older} ]] || declare "MARIADB_$name=${!older}"
+    done
+    [[ ! $MARIADB_RANDOM_ROOT_PASSWORD ]] || MARIADB_ROOT_PASSWORD=$SRANDOM$SRANDOM
     [[ $MARIADB_ALLOW_EMPTY_ROOT_PASSWORD ]] || : "${MARIADB_ROOT_PASSWORD:?}"
     mariadb-install-db --datadir=/var/lib/mysql --skip-test-db --auth-root-authentication-method=normal >/dev/null
     "$@" --skip-networking --skip-slave-start --wsrep-on=off --skip-ssl &

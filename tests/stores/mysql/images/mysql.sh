@@ -42,6 +42,7 @@ first_statements() {
 }
 
 if [[ ! -e /var/lib/mysql/mysql ]]; then
+    [[ ! $MYSQL_RANDOM_ROOT_PASSWORD ]] || MYSQL_ROOT_PASSWORD=$SRANDOM$SRANDOM
     [[ $MYSQL_ALLOW_EMPTY_PASSWORD ]] || : "${MYSQL_ROOT_PASSWORD:?}"
     "$@" --initialize-insecure
     "$@" --skip-networking &

@@ -65,7 +65,7 @@ def _of_a_reboot(seen: SeenApplication) -> Iterator[str]:
         return
     stores = [service for cluster in seen.known for service in cluster.services]
     if left_down := sorted({*stores, *seen.checked_callers}.difference(seen.with_policy)):
-        yield f"A reboot leaves {' and '.join(left_down)} down, for lack of a `restart` policy."
+        yield f"A reboot leaves {', '.join(left_down)} down, for lack of a `restart` policy."
 
 
 def _of_lost_writes(

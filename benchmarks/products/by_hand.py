@@ -1,0 +1,176 @@
+"""Repeat a fault on a product without straybit, and say which acknowledged writes it has lost.
+
+    sudo python benchmarks/products/by_hand.py gitea power
+
+All data is on an ext4 with the default options, in a temporary file. It needs a Docker engine on
+this machine. The exit code is 1 if the fault did harm, and 0 if not.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from product import PRODUCTS, CommandFailed, Product, Write, build
+
+DISK_SIZE = "3G"
+WRITES = 3
+"""So many of each kind precede a fault."""
+POLL_S = 5
+PATIENCE_S = 60
+"""How long a product may take to show a write again."""
+
+
+class Disk:
+    """A file system in a file of `folder`."""
+
+    def __init__(self, folder: Path) -> None:
+        self._file = folder / "disk"
+        self.mounted = folder / "mounted"
+        self.mounted.mkdir()
+        subprocess.run(["truncate", "--size", DISK_SIZE, self._file], check=True)
+        subprocess.run(["mkfs.ext4", "-q", "-m0", self._file], check=True)
+        self._mount()
+
+    def _mount(self) -> None:
+        subprocess.run(["mount", "-o", "loop", self._file, self.mounted], check=True)
+
+    def unmount(self) -> None:
+        subprocess.run(["umount", self.mounted], check=True)
+
+    def sync(self) -> None:
+        subprocess.run(["sync", "--file-system", self.mounted], check=True)
+
+    def lose_power(self) -> None:
+        """Go on with a copy of what has reached the disk."""
+        copy = self._file.with_name("copy")
+        subprocess.run(["cp", "--sparse=always", self._file, copy], check=True)
+        self.unmount()
+        copy.replace(self._file)
+        self._mount()
+
+
+def list_anonymous_points(product: Product, service: dict[str, Any]) -> list[str]:
+    """Return the volumes of a service's image for which the compose file has no mount."""
+    (image,) = json.loads(product.run("docker", "image", "inspect", service["image"]))
+    mounted = {mount["target"] for mount in service.get("volumes", [])}
+    return [point for point in image["Config"].get("Volumes") or [] if point not in mounted]
+
+
+def bind_volumes(product: Product, *, with_anonymous: bool) -> None:
+    """Keep them in the project's folder, which is on the disk."""
+    model = json.loads(product.compose("config", "--format=json"))
+    volumes = [name for name, one in model.get("volumes", {}).items() if "driver_opts" not in one]
+    services = {}
+    for name, service in model["services"].items() if with_anonymous else ():
+        points = list_anonymous_points(product, service)
+        added = {f"{name}-{number}": point for number, point in enumerate(points)}
+        services[name] = {"volumes": [f"{volume}:{point}" for volume, point in added.items()]}
+        volumes += added
+
+    bound = {}
+    for name in volumes:
+        folder = product.folder / "volumes" / name
+        folder.mkdir(parents=True)
+        bound[name] = {"driver_opts": {"type": "none", "o": "bind", "device": str(folder)}}
+    override = {"services": services, "volumes": bound}
+    (product.folder / "compose.override.yaml").write_text(json.dumps(override))
+
+
+def write_some(product: Product) -> list[Write]:
+    """Return those that the product has acknowledged."""
+
+    def attempt(kind: str) -> Write | None:
+        with suppress(CommandFailed):
+            return product.write(kind)
+        return None
+
+    with ThreadPoolExecutor() as pool:
+        return list(filter(None, pool.map(attempt, product.kinds * WRITES)))
+
+
+def fail_power(product: Product, disk: Disk) -> list[Write]:
+    """All services start again, with or without a policy."""
+    writes = write_some(product)
+    product.compose("kill")
+    disk.lose_power()
+    product.compose("up", "--detach")
+    return writes
+
+
+def down_and_up(product: Product, _: Disk) -> list[Write]:
+    writes = write_some(product)
+    product.compose("down")
+    product.compose("up", "--detach")
+    return writes
+
+
+FAULTS = {"power": fail_power, "down-and-up": down_and_up}
+
+
+def find_missing(product: Product, writes: list[Write]) -> list[Write]:
+    def is_shown(write: Write) -> bool:
+        with suppress(CommandFailed):
+            return write.id in product.read(write)
+        return False
+
+    deadline = time.monotonic() + PATIENCE_S
+    while writes and time.monotonic() < deadline:
+        time.sleep(POLL_S)
+        writes = [write for write in writes if not is_shown(write)]
+    return writes
+
+
+def report(what: str, writes: list[Write], missing: list[Write]) -> None:
+    lost = Counter(write.kind for write in missing if write in writes)
+    for kind, count in Counter(write.kind for write in writes).items():
+        print(f"{kind}: {lost[kind]} of {count} {what} writes are missing")
+
+
+def list_without_policy(product: Product) -> list[str]:
+    """The engine starts none of these after a reboot."""
+    containers = json.loads(product.run("docker", "inspect", *product.compose("ps", "-aq").split()))
+    return sorted(
+        container["Config"]["Labels"]["com.docker.compose.service"]
+        for container in containers
+        if container["HostConfig"]["RestartPolicy"]["Name"] == "no"
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("product", choices=PRODUCTS)
+    parser.add_argument("fault", choices=FAULTS)
+    options = parser.parse_args()
+
+    build(options.product)
+    with tempfile.TemporaryDirectory() as folder:
+        disk = Disk(Path(folder))
+        product = Product(options.product, disk.mounted)
+        try:
+            bind_volumes(product, with_anonymous=options.fault != "down-and-up")
+            product.start()
+            disk.sync()
+            print("Without a restart policy:", ", ".join(list_without_policy(product)) or "none")
+            latest = FAULTS[options.fault](product, disk)
+            missing = find_missing(product, [*product.old_writes, *latest])
+            print(product.compose("ps", "--all", "--format={{.Service}}: {{.Status}}"))
+        finally:
+            product.remove()
+            disk.unmount()
+    report("old", product.old_writes, missing)
+    report("latest", latest, missing)
+    sys.exit(1 if missing else 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,4 @@
+FROM straybit-application-prefect
+WORKDIR /opt/prefect
+COPY notes.py .
+ENTRYPOINT ["/usr/bin/tini", "-g", "--"]

@@ -1,0 +1,1 @@
+debs curl

@@ -1,0 +1,1 @@
+wheels radicale==3.9.4
