@@ -6,6 +6,7 @@ if it finds none. The service then fails in a way of its own, or runs without it
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
@@ -70,18 +71,23 @@ def _engine_lacks(source: Path, image: str) -> bool:
 
 def describe_move(service: str, folder: str) -> str:
     """Say how the files in a container's folder get into a new volume there."""
-    place = shlex.quote(f"{service}:{folder}")
-    return (
-        f"Run `docker compose cp -a {place} saved` before the next `up`, "
-        f"and `docker compose cp -a saved/. {place}` after it"
-    )
+    save, restore = _copy_commands(service, folder)
+    return f"Run `{save}` before the next `up`, and `{restore}` after it"
 
 
 def describe_database_move(service: str, folder: str) -> str:
     """Like `describe_move`. A database must not be open during either copy."""
-    name, place = shlex.quote(service), shlex.quote(f"{service}:{folder}")
+    name = shlex.quote(service)
+    save, restore = _copy_commands(service, folder)
     return (
-        f"Before the next `up`, run `docker compose stop {name}`, "
-        f"`docker compose cp -a {place} saved`, `docker compose create {name}` "
-        f"and `docker compose cp -a saved/. {place}`"
+        f"Before the next `up`, run `docker compose stop {name}` and `{save}`. "
+        f"Save any other folder of {service} now, too. Then replace its container with "
+        f"`docker compose create {name}`, and run `{restore}`"
     )
+
+
+def _copy_commands(service: str, folder: str) -> tuple[str, str]:
+    """Each folder is saved under its own name, since a second one would land inside the first."""
+    place = shlex.quote(f"{service}:{folder}")
+    saved = re.sub(r"\W+", "-", f"saved-{service}-{folder}")
+    return f"docker compose cp -a {place} {saved}", f"docker compose cp -a {saved}/. {place}"

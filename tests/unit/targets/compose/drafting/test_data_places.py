@@ -20,3 +20,10 @@ def test_sqlite_is_only_copied_while_nothing_runs():
     """`create` replaces the container without a start."""
     commands = describe_risk(kind="sqlite", path="/srv/app.db").split("`")[5::2]
     assert [command.split()[2] for command in commands] == ["stop", "cp", "create", "cp"]
+
+
+def test_each_folder_is_saved_under_its_own_name():
+    """One service may have several to move."""
+    risk = describe_risk(kind="folder", path="/srv/uploads")
+    assert "`docker compose cp -a db:/srv/uploads saved-db-srv-uploads` before" in risk
+    assert "`docker compose cp -a saved-db-srv-uploads/. db:/srv/uploads` after" in risk
