@@ -1,6 +1,7 @@
 """The library's consumer reaches only the nodes, and a library that does not fit is named."""
 
 import ast
+import gc
 import socket
 import struct
 import sys
@@ -55,6 +56,7 @@ class Coordinator(Broker):
     def __init__(self):
         super().__init__((HOST, 0), Handler)
         self.keys = []
+        self.connections = []
 
     def fields(self):
         subscription = ConsumerProtocolSubscription(0, [TOPIC], b"").encode()
@@ -75,6 +77,17 @@ class Coordinator(Broker):
     def finish_request(self, request, client_address):
         with suppress(ConnectionError):  # the member leaves during a fetch
             super().finish_request(request, client_address)
+
+    def process_request(self, request, client_address):
+        self.connections.append(request)
+        super().process_request(request, client_address)
+
+    def server_close(self):
+        """End the connections too, since the library may have left one open. See `join`."""
+        for connection in self.connections:
+            with suppress(OSError):  # it has ended already
+                connection.shutdown(socket.SHUT_RDWR)
+        super().server_close()
 
 
 @pytest.fixture(autouse=True)
@@ -110,8 +123,12 @@ def join(broker):
         member = consumer.GroupMember(locate, TOPIC, login={}, timeout_ms=timeout_ms)
         return cleanup.enter_context(closing(member))
 
-    with ExitStack() as cleanup:
-        yield join
+    cleanup = ExitStack()
+    yield join
+    # If the library is closed while it connects or writes, it leaves that socket to the collector.
+    with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+        cleanup.close()
+        gc.collect()
 
 
 @pytest.fixture
