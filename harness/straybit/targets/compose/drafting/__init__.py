@@ -4,5 +4,5 @@
 `straybit.stores` describes, and `driver_tryout`, `tryout` and `s3_tryout` try their logins,
 commands and keys. `disk_survey` finds their data.
 From these facts, `description` and `draft` write the two files, without any I/O.
-The text of each test is in `templates`.
+Each `*_tests` module adds one family of tests to the `outline`, and their text is in `templates`.
 """

@@ -1,0 +1,224 @@
+"""Draft the tests in which nodes are away. This module does no I/O."""
+
+from __future__ import annotations
+
+import json
+
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.workload.connections.connection import Kind
+from straybit.stores.catalog import driver_for
+from straybit.stores.facts import FailoverMode
+from straybit.targets.compose.drafting import templates
+from straybit.targets.compose.drafting.outline import (
+    NO_WORKLOAD,
+    SuiteOutline,
+    node_source,
+    with_data,
+)
+from straybit.targets.compose.drafting.seen import SeenApplication, SeenCluster
+
+KILL_S = 2
+KILL_WITH_CALLERS_S = 8
+"""Many clients retry for a few seconds, and then give up for good."""
+PARTITION_S = 15
+LEASE_MARGIN_S = 5
+MIN_FAILOVER_NODES = 3
+"""A smaller cluster has no majority during a fault, so no read could break a promise."""
+
+_NO_FAILOVER = "straybit found nothing that would let another node take over"
+_NO_GROUP = "no entry of `groups` has just these services"
+_NO_KEYS = "it has no `s3`, and no working driver or `put` and `get`"
+
+
+class OutageTests:
+    """Kills, partitions, restarts and storms."""
+
+    def __init__(self, outline: SuiteOutline) -> None:
+        self._outline = outline
+        self._seen = outline.seen
+        self._description = outline.description
+
+    def add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
+        """Add the kill of one node, and its partition or a failover."""
+        seen = self._seen
+        victim = seen.nodes_of(with_data(cluster))[-1]
+        leader = self._outline.leader_source(cluster)
+        node = node_source(victim, leader)
+        victims = self._outline.with_command("leader", cluster) if leader else [service_of(victim)]
+
+        failover = seen.failover_of(cluster)
+        is_alone = has_peers and len(seen.nodes_of(cluster.services)) == 1
+        fails_over = failover and not is_alone and (leader or not failover.has_leader)
+
+        outages: dict[str, dict[str, str]] = {}
+        if refusals := [seen.unkillable[name] for name in victims if name in seen.unkillable]:
+            self._outline.omit("a kill", cluster, refusals[0])
+        else:
+            wait = self._wait_after_kill(fails_over=bool(fails_over))
+            outages[templates.KILL_TEST] = {"fault": "Kill(node)", "wait": wait}
+
+        if is_alone:
+            self._outline.rule_out(
+                f"No test of a partition for {self._outline.name_of(cluster)}: it has no peers."
+            )
+        elif service_of(victim) in seen.checked_callers and not seen.description.traffic:
+            self._outline.omit("a partition", cluster, "only `traffic` is sure to notice that")
+        elif failover and fails_over:
+            # A leader that still reaches its coordinator stays the leader.
+            fault = "Isolate(node)" if failover.lease_s else self._cut_from_peers(cluster)
+            more = templates.LOG_PROMISES if Kind.READ_LOG in self._kinds_of(cluster) else ""
+            wait = templates.AWAIT_FAILOVER
+            outages[templates.FAILOVER_TEST] = {"fault": fault, "wait": wait, "more": more}
+            self._add_coordinators(cluster, failover)
+        else:
+            if failover or leader:
+                self._outline.omit("a failover", cluster, _NO_GROUP if failover else _NO_FAILOVER)
+            fault = self._cut_from_peers(cluster) if has_peers else "Isolate(node)"
+            wait = f"trial.watch({PARTITION_S})"
+            outages[templates.PARTITION_TEST] = {"fault": fault, "wait": wait}
+
+        # Prefer the partition: clients still reach the node, and a balancer repeats no request.
+        if self._can_overwrite(cluster, has_outage=bool(outages)):
+            last = list(outages.values())[-1]
+            last.update(workload=templates.MIXED_WORKLOAD, more=f"    {self._promises(cluster)}\n")
+        if outages and self._has_transactions(cluster):
+            first = next(iter(outages.values()))
+            # A trial has only one of these workloads, and a single server has no storm.
+            if is_alone and "workload" in first:
+                outages[templates.OVERWRITE_TEST] = first | {"wait": f"trial.watch({KILL_S})"}
+            first.update(workload=templates.TRANSACTIONS, more=templates.ISOLATION)
+        for template, values in outages.items():
+            self._outline.add(
+                template, cluster, node=node, **{"workload": "", "more": "", **values}
+            )
+
+    def _wait_after_kill(self, *, fails_over: bool) -> str:
+        has_callers = bool(self._seen.checked_callers)
+        if fails_over:
+            return templates.AWAIT_CALLERS if has_callers else templates.AWAIT_SUCCESSOR
+        if has_callers:
+            return f"trial.watch({KILL_WITH_CALLERS_S})  # seconds; longer than quick retries last"
+        return f"trial.watch({KILL_S})"
+
+    def _kinds_of(self, cluster: SeenCluster) -> frozenset[Kind]:
+        """Return what the driver of a cluster can send."""
+        kind = cluster.store.kind if cluster.store else ""
+        return driver_for(kind).kinds if kind else frozenset()
+
+    def _has_transactions(self, cluster: SeenCluster) -> bool:
+        working = (store.settings for store in self._seen.stores if not store.error)
+        stores = [*working, *self._seen.description.stores.values()]
+        return any(
+            Kind.TRANSACTION in driver_for(store.kind).kinds
+            for store in stores
+            if not store.skip and set(store.nodes).intersection(cluster.services)
+        )
+
+    def _cut_from_peers(self, cluster: SeenCluster) -> str:
+        group = self._description.group_of(cluster.services)
+        return f'Isolate(node, within="{group}")' if group else "Isolate(node)"
+
+    def _add_coordinators(self, cluster: SeenCluster, failover: FailoverMode) -> None:
+        """Add the outage of each once, even if several stores share it."""
+        for coordinator in self._seen.coordinators_of(cluster):
+            if self._outline.name_of(coordinator) in dict(
+                self._outline.uses[templates.COORDINATOR_TEST]
+            ):
+                continue
+            services = coordinator.services
+            group = self._description.group_of(services)
+            is_exact = group and len(self._description.groups[group]) == len(services)
+            kind = "Kill" if self._seen.unkillable.keys().isdisjoint(services) else "Pause"
+            faults = ", ".join(f'{kind}("{name}")' for name in ([group] if is_exact else services))
+            seconds = str(failover.lease_s + LEASE_MARGIN_S)
+            self._outline.add(
+                templates.COORDINATOR_TEST, coordinator, fault=faults, seconds=seconds
+            )
+
+    def _can_overwrite(self, cluster: SeenCluster, *, has_outage: bool) -> bool:
+        """Return whether a test can have the mixed workload, and note the reason if not."""
+        kinds = self._kinds_of(cluster)
+        if kinds and Kind.PUT not in kinds:  # it has nothing that could be overwritten
+            return False
+        subject = "overwrites and deletes"
+        has_commands = self._outline.with_command("put", cluster) and self._outline.with_command(
+            "get", cluster
+        )
+        if not (has_commands or self._seen.stores_objects(cluster)):
+            self._outline.omit(subject, cluster, _NO_KEYS)
+            return False
+        if not has_outage:
+            self._outline.omit(subject, cluster, "it can be neither cut off nor killed")
+        return has_outage
+
+    def _promises(self, cluster: SeenCluster) -> str:
+        seen = self._seen
+        # The user's own commands or settings may ask for less than the store can promise.
+        is_own = seen.description.put or seen.description.stores
+        if not (cluster.store and cluster.store.is_linearizable) or is_own:
+            return templates.NO_KNOWN_PROMISE
+        # An expectation covers every store of the workload.
+        has_others = seen.s3 or self._description.services_with("put").difference(cluster.services)
+        if has_others or len(seen.nodes_of(cluster.services)) < MIN_FAILOVER_NODES:
+            return templates.NO_KNOWN_PROMISE
+        return templates.LINEARIZABLE.format(store=cluster.store.name)
+
+    def add_full_copy(self, cluster: SeenCluster) -> None:
+        """Add an outage after which a node needs all data anew."""
+        group = self._description.group_of(cluster.services)
+        if reason := _why_no_full_copy(self._seen, cluster):
+            self._outline.omit("a full copy", cluster, reason)
+        elif not self._outline.leader_source(cluster):
+            self._outline.omit("a full copy", cluster, _NO_GROUP)
+        else:
+            kind = "Kill" if self._seen.unkillable.keys().isdisjoint(cluster.services) else "Pause"
+            argument = f'"{group}"' if group else ""
+            self._outline.add(templates.FULL_COPY_TEST, cluster, kind=kind, group=argument)
+
+    def add_roll(self, cluster: SeenCluster) -> None:
+        """Add a rolling restart."""
+        if reason := self._outline.why_unstoppable(cluster):
+            self._outline.omit("a rolling restart", cluster, reason)
+            return
+        self._outline.add(
+            templates.ROLL_TEST, cluster, nodes=self._outline.names_source(cluster.services)
+        )
+
+    def add_down_and_up(self, cluster: SeenCluster) -> None:
+        """A store also needs what its coordinator keeps."""
+        seen = self._seen
+        if self._outline.is_tested_as_a_whole:
+            return
+        services = seen.with_callees(cluster.services)
+        reasons = [seen.unkillable.get(name) for name in services]
+        if not seen.description.copy:  # a copy needs no restore
+            with_mounts = (name for name in services if name not in seen.without_mounts)
+            reasons += map(seen.why_no_rot.get, with_mounts)
+        if not (self._outline.with_command("read", cluster) or seen.stores_objects(cluster)):
+            reasons.append(NO_WORKLOAD)
+        if reason := next(filter(None, reasons), ""):
+            self._outline.omit("`down` and `up`", cluster, reason)
+        else:
+            nodes = self._outline.names_source(services)
+            self._outline.add(
+                templates.DOWN_TEST, cluster, nodes=nodes, guard=self._outline.guard("fault")
+            )
+
+    def add_storm(self, cluster: SeenCluster) -> None:
+        """Add a storm of random faults."""
+        nodes = self._description.group_of(cluster.services) or cluster.services
+        self._outline.add(templates.STORM_TEST, cluster, nodes=json.dumps(nodes))
+
+
+def _why_no_full_copy(seen: SeenApplication, cluster: SeenCluster) -> str:
+    facts = cluster.store.full_copy if cluster.store else None
+    tried = seen.tried_store(cluster)
+    if facts is None:
+        return "straybit cannot tell when a node of this store gets one"
+    if tried is None or tried.error:
+        return "it has no working driver"
+    if facts.refusal:
+        return "its nodes take none by themselves, so trial.outrun_log() may leave one broken"
+    if len(seen.nodes_of(with_data(cluster))) < facts.min_nodes:
+        return f"that takes {facts.min_nodes} nodes with data"
+    return tried.why_no_copy_test

@@ -1,0 +1,105 @@
+"""The tests of a draft so far, and what their sources have in common. This module does no I/O."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Sequence
+from functools import cached_property
+
+from straybit.targets.compose.drafting import templates
+from straybit.targets.compose.drafting.description import DescriptionDraft
+from straybit.targets.compose.drafting.seen import SeenApplication, SeenCluster
+
+NO_WORKLOAD = "it has no `s3`, and no working driver or `write` and `read`"
+NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
+
+
+class SuiteOutline:
+    """`uses` has the subject and the values of each use of a template."""
+
+    def __init__(self, seen: SeenApplication, description: DescriptionDraft) -> None:
+        self.seen = seen
+        self.description = description
+        self.uses: dict[str, list[tuple[str, dict[str, str]]]] = {
+            test: [] for test in templates.ORDER
+        }
+        self.omissions: list[str] = []
+        self.inapplicable: list[str] = []
+        """Those of them that no change of the description would make possible."""
+
+    def add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
+        """Add a test. If there are several, the cluster and the `part` tell their names apart."""
+        subject = f"{self.name_of(cluster)} {part}".strip()
+        self.uses[template].append((subject, values))
+
+    def guard(self, subject: str) -> str:
+        """Return the lines that skip a test without a permission. A copy needs none."""
+        return "" if self.seen.description.copy else templates.GUARD.format(subject=subject)
+
+    def omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
+        """Note why a cluster gets no test of a fault."""
+        self.omissions.append(f"No test of {fault} for {self.name_of(cluster)}: {reason}.")
+
+    def rule_out(self, sentence: str) -> None:
+        """Note a test that could never apply."""
+        self.omissions.append(sentence)
+        self.inapplicable.append(sentence)
+
+    def name_of(self, cluster: SeenCluster) -> str:
+        """Return the name of its group, or those of its services."""
+        return self.description.group_of(cluster.services) or ", ".join(cluster.services)
+
+    def with_command(self, key: str, cluster: SeenCluster) -> list[str]:
+        """Return those of its services that have this key of the description."""
+        return sorted(self.description.services_with(key).intersection(cluster.services))
+
+    def leader_source(self, cluster: SeenCluster) -> str:
+        """Return the call that finds the leader of a cluster, or an empty string."""
+        description = self.description
+        if not self.with_command("leader", cluster):
+            return ""
+        # A single server is its own leader, and a store with a blank may get one later.
+        driven = [service for store in self.seen.stores for service in store.settings.nodes]
+        others = description.services_with("leader").union(driven).difference(cluster.services)
+        if not others:
+            return "cluster.leader()"
+        group = description.group_of(cluster.services)
+        if group is None or others.intersection(description.groups[group]):
+            return ""
+        return f'cluster.leader("{group}")'
+
+    def expectation(self, check: str) -> str:
+        """Return the line that waits for a check, if the description has it."""
+        if check in self.description.checks:
+            return f'trial.expect_detected(by="{check}")'
+        return NO_KNOWN_LINE
+
+    @cached_property
+    def is_tested_as_a_whole(self) -> bool:
+        """If it is only stores without a policy, their own tests ask the same."""
+        seen = self.seen
+        has_probes = bool(seen.clusters or seen.description.healthy or seen.with_healthcheck)
+        return seen.description.copy and bool(
+            seen.checked_callers or (has_probes and seen.with_policy)
+        )
+
+    def why_unstoppable(self, cluster: SeenCluster) -> str:
+        """Return why one of its nodes must keep running, or an empty string."""
+        return next(filter(None, map(self.seen.unkillable.get, cluster.services)), "")
+
+    def names_source(self, names: Sequence[str]) -> str:
+        """Return the argument of a fault that takes a group, a service or a list."""
+        group = self.description.group_of(names)
+        if group and len(self.description.groups[group]) == len(names):
+            names = (group,)
+        return json.dumps(names[0] if len(names) == 1 else names)
+
+
+def node_source(node: str, leader: str) -> str:
+    """Return the expression that names the leader if there is one, or else this node."""
+    return f'{leader}  # or any node, such as "{node}"' if leader else f'"{node}"'
+
+
+def with_data(cluster: SeenCluster) -> Collection[str]:
+    """Return the services whose role is to keep data, or all if that is not known."""
+    return [service for service, role in cluster.roles.items() if role.files] or cluster.services
