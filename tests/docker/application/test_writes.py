@@ -16,9 +16,12 @@ from small_applications import (
 )
 
 from straybit import FullDisk, Kill, Reboot, RollingRestart, TrialFailed
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import TargetError
-from straybit.chaos.trial.acceptance import risks_behind
+from straybit.chaos.trial.acceptance import history_behind, risks_behind
 from straybit.chaos.workload.once import application
+from straybit.report.console.harm import summarize_harm
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -249,6 +252,8 @@ def answer(request):
     with pytest.raises(TrialFailed, match="the commands may have lost their login") as failure:
         passes(cluster, Kill("web"))
     assert list(map(str, risks_behind(failure.value))) == ["no recovery"]
+    headline = summarize_harm(TrialFindings(history_behind(failure.value)), [Risk.NO_RECOVERY])
+    assert "the application ran, but no longer returned data" in headline
 
 
 # -- mistakes in the commands ----------------------------------------------------------------------
@@ -340,9 +345,10 @@ def test_two_lines_or_a_client_turn_the_drafted_tests_on(project):
 
 
 def test_a_folder_of_the_host_gets_the_test_of_a_full_disk(project):
-    """In the copy, it is a volume like any other."""
+    """In the copy, it is a volume like any other, although nothing writes to it during `init`."""
     web = with_files(ONE_FILE, syncs=True, target="/data/notes")["web"]
     (project.folder / "data").mkdir()
+    (project.folder / "data/notes").write_text("[]")
     project.write({"web": web | {"volumes": ["./data:/data"]}})
     project.init()
     with project.description.open("a") as description:

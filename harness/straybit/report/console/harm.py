@@ -11,6 +11,7 @@ from straybit.chaos.checkers.dependents import find_failed_dependent, has_store_
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.keys.harm import Harm, check_keys
 from straybit.chaos.checkers.keys.logs import hot_key_logs
+from straybit.chaos.history.visitor import APPLICATION
 from straybit.journal.data_checks import DataCheck
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.wording import in_stores, join_phrases, name_faults
@@ -118,15 +119,23 @@ def _in_own_words(findings: TrialFindings, risk: Risk) -> str:
     return join_phrases(phrases) + _where(findings, risk) if phrases and all(phrases) else ""
 
 
+def _describe_caller(findings: TrialFindings, caller: str, risk: Risk) -> str:
+    clause = _OF_CALLERS[risk].format(caller)
+    # The visitor is only to blame if each service passes its own checks.
+    is_running = caller == APPLICATION and risk is Risk.NO_RECOVERY
+    if is_running and any(data.unread for data in findings.data):
+        clause = f"{caller} ran, but no longer returned data that it had acknowledged"
+    elif risk is not Risk.NO_FAILOVER and has_store_returned(findings.history):
+        clause = f"the store had recovered, but {clause}"
+    return clause
+
+
 def _to_service(findings: TrialFindings, risks: Collection[Risk]) -> Iterator[str]:
     history = findings.history
     callers = {risk: find_failed_dependent(history, risk) for risk in risks}
     for risk, caller in callers.items():
-        is_after_store = risk is not Risk.NO_FAILOVER and has_store_returned(history)
         if caller:
-            yield "the store had recovered, but " * is_after_store + _OF_CALLERS[risk].format(
-                caller
-            )
+            yield _describe_caller(findings, caller, risk)
     risks = [risk for risk in risks if not callers[risk]]
     if Risk.CRASH in risks:
         yield f"{', '.join(findings.crashed)} crashed{_where(findings, Risk.CRASH)}"

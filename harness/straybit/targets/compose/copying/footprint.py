@@ -31,6 +31,8 @@ class Footprint(msgspec.Struct, frozen=True, kw_only=True):
     cores: int
     calls_outside: bool = False
     """Whether copies could meet each other's data in a host of `may_call`."""
+    has_writes: bool = False
+    """Whether writes go through the application. Reading each of them back keeps a core busy."""
 
     def limit(self, wanted: int, *, is_automatic: bool) -> tuple[int, str]:
         """Return how many copies may run at once, and the reason if that is fewer than `wanted`.
@@ -47,6 +49,9 @@ class Footprint(msgspec.Struct, frozen=True, kw_only=True):
         ]
         if is_automatic and self.calls_outside:
             limits.append((1, "the copies would share the hosts of `may_call`. -n overrides that"))
+        if is_automatic and self.has_writes:
+            reason = "writes through the application keep a core busy. -n overrides that"
+            limits.append((self.cores, reason))
         if is_automatic and self.start_s:
             reason = (
                 f"a copy takes {self.start_s:.0f} s of processor time to start. -n overrides that"

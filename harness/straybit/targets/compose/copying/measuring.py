@@ -40,7 +40,7 @@ def measure_usage(engine: Engine, ids: Iterable[str]) -> Usage:
 
 
 def measure_footprint(
-    copy: ContainerGroup, image: str, *, disk: int, calls_outside: bool
+    copy: ContainerGroup, image: str, *, disk: int, calls_outside: bool, has_writes: bool
 ) -> Footprint:
     """Measure a copy that has just begun to work, and can fill `disk` bytes."""
     engine = copy.engine
@@ -53,6 +53,7 @@ def measure_footprint(
         memory=usage.memory or UNCOUNTED_BYTES * len(ids),
         disk=disk,
         calls_outside=calls_outside,
+        has_writes=has_writes,
         start_s=usage.processor_s,
         free_memory=room.memory,
         free_disk=room.disk,

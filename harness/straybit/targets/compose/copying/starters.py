@@ -9,6 +9,7 @@ from contextlib import ExitStack, closing
 
 from straybit.backends.containers.engine import Engine, find_engine
 from straybit.backends.containers.owner import this_owner
+from straybit.chaos.history.visitor import names_visitor
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.image import proxy_image
@@ -71,9 +72,12 @@ class CopyStarters:
         key = _key_of(copy.original, is_sealed=True)
         starter = self._starters[key]
         seed = starter.seed
-        may_call = bool(description.may_call)
         footprint = measure_footprint(
-            copy, seed.image, disk=seed.size + private_bytes, calls_outside=may_call
+            copy,
+            seed.image,
+            disk=seed.size + private_bytes,
+            calls_outside=bool(description.may_call),
+            has_writes=any(map(names_visitor, description.write)),
         )
         starter.may_concede = False
         handover = Handover(key=key, starter=_pack(starter), removal=seed.removal)

@@ -69,6 +69,14 @@ def _engine_lacks(source: Path, image: str) -> bool:
         return "source path does not exist" in error.reason
 
 
+def describe_tmpfs_move(service: str, folder: str) -> str:
+    """Like `describe_move`. `docker compose cp` cannot read a tmpfs, and a stop empties it."""
+    return (
+        f"Remove its tmpfs, too. That loses what is in {folder} now, "
+        f"so first save that with a command inside {service}, while it still runs"
+    )
+
+
 def describe_move(service: str, folder: str) -> str:
     """Say how the files in a container's folder get into a new volume there."""
     save, restore = _copy_commands(service, folder)

@@ -43,11 +43,11 @@ class ApplicationTests:
         seen = self._seen
         if not seen.ways_in:
             return
-        for service in seen.checked_callers:
+        for service in [*seen.checked_callers, *seen.unchecked_workers]:
             subject, name = SeenCluster((service,)), json.dumps(service)
             if service not in seen.unkillable:
                 self._outline.add(templates.SERVICE_KILL_TEST, subject, service=name)
-            if service in seen.with_volumes:
+            if service in seen.with_lasting_files:
                 self._outline.add(templates.FULL_DISK_TEST, subject, service=name)
         for worker, cluster in seen.queues():
             store = self._description.group_of(cluster.services) or cluster.services[0]

@@ -12,8 +12,7 @@ import msgspec
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.history.own_data import Place
-from straybit.targets.compose.description.mounts import describe_database_move, describe_move
-from straybit.targets.compose.evidence.own_data_advice import suggest_volumes
+from straybit.targets.compose.evidence.own_data_advice import suggest_move, suggest_volumes
 
 FORMAT = 1
 MAX_OTHER_FOLDERS = 3
@@ -51,12 +50,10 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
         if self.kind == "store":
             folder = self.point or self.path
             move = "That starts it empty, so take a backup first, and restore it afterwards"
-        elif self.kind == "sqlite":
-            folder = dirname(self.path)
-            move = describe_database_move(self.service, folder)
         else:
-            folder = self.path
-            move = describe_move(self.service, folder)
+            is_database = self.kind == "sqlite"
+            folder = dirname(self.path) if is_database else self.path
+            move = suggest_move(self.service, folder, place=self.place, is_database=is_database)
         remedy = suggest_volumes(self.service, [folder])
         return f"{self}, which is {self.place}. Add `{remedy}`. {move}"
 

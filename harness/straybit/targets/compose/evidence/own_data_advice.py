@@ -14,10 +14,14 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.own_data import DatasetHarm
 from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
-from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.history.own_data import OwnDataCheck, Place
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore
-from straybit.targets.compose.description.mounts import describe_database_move, describe_move
+from straybit.targets.compose.description.mounts import (
+    describe_database_move,
+    describe_move,
+    describe_tmpfs_move,
+)
 
 _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 
@@ -119,8 +123,10 @@ def explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterato
         yield CauseLine(f"{service} keeps data in {folder}, which is {places[folder]}.")
     yield RemedyLine(f"add this to what {service} has, and the name to the top-level `volumes`:")
     yield AsideLine(f"    {suggest_volumes(service, folders)}")
-    move = describe_database_move if check.files is None else describe_move
-    yield from (AsideLine(f"{move(service, folder)}.") for folder in folders)
+    is_database = check.files is None
+    for folder in folders:
+        move = suggest_move(service, folder, place=places[folder], is_database=is_database)
+        yield AsideLine(f"{move}.")
     if check.files and (unused := check.files.unused_points):
         yield f"Its volume at {unused[0]} has no files. That may be meant for this data."
 
@@ -132,6 +138,15 @@ def _path_of(dataset: Dataset) -> str:
 
 def _folder_of(dataset: Dataset) -> str:
     return dataset.name if dataset.kind == "folder" else dirname(_path_of(dataset))
+
+
+def suggest_move(service: str, folder: str, *, place: Place, is_database: bool) -> str:
+    """Say how the data in a folder gets into its new volume."""
+    if place is Place.TMPFS:
+        return describe_tmpfs_move(service, folder)
+    if is_database:
+        return describe_database_move(service, folder)
+    return describe_move(service, folder)
 
 
 def suggest_volumes(service: str, folders: Sequence[str]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from straybit.chaos.history.records import Diagnosis
+from straybit.report.suite.wording import join_phrases
 
 NOTHING_COMES_BACK = (
     "No service has a `restart` policy, so nothing would come back by itself after a reboot. "
@@ -16,7 +17,7 @@ def explain_missing_policy(
     services: Collection[str], *, may_be_optional: Collection[str]
 ) -> Diagnosis:
     """Return the diagnosis for services that the engine has not started."""
-    names = " and ".join(services)
+    names = join_phrases(list(services))
     verb, pronoun = ("has", "it") if len(services) == 1 else ("have", "them")
     lines = [f"give {names} `restart: unless-stopped` in the compose file."]
     lines += [

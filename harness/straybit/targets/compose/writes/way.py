@@ -116,10 +116,13 @@ def find_changed(before: Census, after: Census) -> list[str]:
 
 
 def find_new_folders(name: str, before: Census, after: Census, writes: int) -> Iterator[KeptFile]:
-    """Yield those that have got a file for most writes. A temporary file is gone by now."""
+    """Yield those that have got a file for most writes, the busiest first.
+
+    A temporary file is gone by now.
+    """
     new = after.files.keys() - before.all_files.keys()
     counts = Counter(after.folder_of(path, lambda _: False) for path in new)
-    for folder, count in sorted(counts.items()):
+    for folder, count in sorted(counts.items(), key=lambda item: (-item[1], item[0])):
         if count >= writes / 2:
             yield KeptFile(name, folder, FileRole.FOLDER, after.place_of(f"{folder}/"))
 

@@ -27,6 +27,7 @@ def test_all_copies_run_if_there_is_room():
         ({"free_disk": 13 * GB - 1}, 2, "of disk"),
         ({"start_s": 25}, 2, "25 s of processor time"),
         ({"calls_outside": True}, 1, "may_call"),
+        ({"has_writes": True}, 2, "keep a core busy"),
     ],
 )
 def test_the_scarcest_resource_decides(changed, count, reason):
@@ -37,5 +38,5 @@ def test_the_scarcest_resource_decides(changed, count, reason):
 
 def test_a_user_may_overload_the_cores_but_not_the_memory():
     """The original shares that."""
-    assert limit(start_s=100, calls_outside=True, is_automatic=False)[0] == 4
+    assert limit(start_s=100, calls_outside=True, has_writes=True, is_automatic=False)[0] == 4
     assert limit(free_memory=0, is_automatic=False)[0] == 1

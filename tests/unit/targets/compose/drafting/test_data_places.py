@@ -4,8 +4,8 @@ from straybit.chaos.history.own_data import Place
 from straybit.targets.compose.drafting.data_places import DataPlace
 
 
-def describe_risk(**facts):
-    return DataPlace(service="db", place=Place.ANONYMOUS, files=1, size=1, **facts).describe_risk()
+def describe_risk(place=Place.ANONYMOUS, **facts):
+    return DataPlace(service="db", place=place, files=1, size=1, **facts).describe_risk()
 
 
 def test_the_files_of_a_store_are_not_copied():
@@ -27,3 +27,10 @@ def test_each_folder_is_saved_under_its_own_name():
     risk = describe_risk(kind="folder", path="/srv/uploads")
     assert "`docker compose cp -a db:/srv/uploads saved-db-srv-uploads` before" in risk
     assert "`docker compose cp -a saved-db-srv-uploads/. db:/srv/uploads` after" in risk
+
+
+def test_a_tmpfs_is_neither_stopped_nor_copied():
+    """A stop empties it, and `cp` would save an empty folder."""
+    risk = describe_risk(Place.TMPFS, kind="sqlite", path="/srv/app.db")
+    assert "while it still runs" in risk
+    assert "docker compose" not in risk

@@ -8,12 +8,14 @@ from dataclasses import replace
 import pytest
 from ruamel.yaml import YAML
 
+from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.survey import Dataset, NodeSurvey, StoreSurvey
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.stores.roles import match_roles
 from straybit.targets.compose.description.description import Description, S3Settings
 from straybit.targets.compose.description.stores import parse_store
 from straybit.targets.compose.drafting.backup_jobs import find_backup_jobs
+from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.drafting.description import DescriptionDraft
 from straybit.targets.compose.drafting.draft import SuiteDraft
 from straybit.targets.compose.drafting.risks import list_risks
@@ -545,6 +547,23 @@ def test_a_service_without_a_check_is_only_drafted_with_a_policy():
     callers = {"b": TriedCaller(), "c": TriedCaller()}
     drafts = with_keys({}, {"a": "postgres"}, callers=callers, with_policy=["b"])
     assert YAML(typ="safe").load(drafts.description)["x-straybit"]["callers"] == {"b": {}}
+
+
+def test_a_worker_that_only_speaks_http_is_killed_during_writes():
+    """Nothing else would show that it finishes its jobs. `c` calls nobody, so it has none."""
+    callers = {"edge": WEB, "b": TriedCaller(), "c": TriedCaller()}
+    facts = {"callers": callers, "with_policy": "bc", "ports": {"edge": [80]}}
+    drafts = with_keys({"b:edge": "http1"}, {"a": "postgres"}, description=COPY, **facts)
+    assert re.findall(r'Kill\("(\w+)"\)', drafts.tests) == ["edge", "b"]
+    assert "No test of a kill" not in drafts.omissions
+
+
+@pytest.mark.parametrize(("place", "is_filled"), [(Place.MOUNT, True), (Place.LAYER, False)])
+def test_a_folder_that_was_not_written_during_init_is_filled(place, is_filled):
+    """The uploads of an idle application are in one."""
+    uploads = DataPlace(service="edge", kind="folder", path="/up", place=place, files=1, size=1)
+    facts = {"callers": {"edge": WEB}, "ports": {"edge": [80]}, "data_places": [uploads]}
+    assert ('FullDisk("edge")' in Drafts({}, description=COPY, **facts).tests) == is_filled
 
 
 def uncommented(text, start):
