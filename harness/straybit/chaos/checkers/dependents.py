@@ -60,6 +60,13 @@ def find_any_failed_dependent(history: TrialHistory) -> str:
     return next(filter(None, (find_failed_dependent(history, risk) for risk in risks)), "")
 
 
+def lacks_only_subscription(history: TrialHistory) -> bool:
+    """Return whether that was all that the last round of the recovery has found."""
+    last = history.rounds(TrialStage.RECOVERY)[-1:]
+    kinds = {problem.kind for probes in last for problem in probes.failures}
+    return kinds == {ProblemKind.UNSUBSCRIBED}
+
+
 def find_stranded(history: TrialHistory) -> ProbeResult | None:
     """Return the last failure of a dependent that had to work during the fault, and never did."""
     if history.dependents_within_s is None:

@@ -16,6 +16,8 @@ class ProblemKind(StrEnum):
     UNHEALTHY = "unhealthy"
     """A node fails its check of health."""
     FAILED_REQUEST = "failed request"
+    UNSUBSCRIBED = "unsubscribed"
+    """A service's requests to a store succeed, but it lacks its subscription there."""
     UNREADABLE = "unreadable"
     """Some data or state could not be read."""
     BEHIND = "behind"

@@ -7,7 +7,11 @@ from collections.abc import Collection, Iterator, Sequence
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.own import OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import ReportContext, Risk
-from straybit.chaos.checkers.dependents import find_failed_dependent, has_store_returned
+from straybit.chaos.checkers.dependents import (
+    find_failed_dependent,
+    has_store_returned,
+    lacks_only_subscription,
+)
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.keys.harm import Harm, check_keys
 from straybit.chaos.checkers.keys.logs import hot_key_logs
@@ -121,6 +125,8 @@ def _in_own_words(findings: TrialFindings, risk: Risk) -> str:
 
 def _describe_caller(findings: TrialFindings, caller: str, risk: Risk) -> str:
     clause = _OF_CALLERS[risk].format(caller)
+    if risk is Risk.NO_RECOVERY and lacks_only_subscription(findings.history):
+        clause = f"{caller} had not renewed its subscription"
     # The visitor is only to blame if each service passes its own checks.
     is_running = caller == APPLICATION and risk is Risk.NO_RECOVERY
     if is_running and any(data.unread for data in findings.data):

@@ -3,11 +3,15 @@
 import pytest
 
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.own_data import Place
-from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.history.problems import Problem, ProblemKind
+from straybit.chaos.history.records import Diagnosis, ProbeResult, ProbeRound
 from straybit.chaos.history.visitor import APPLICATION
 from straybit.chaos.workload.connections.backlog import MAX_BACKLOG_S, Backlog
+from straybit.report.console.harm import summarize_harm
 from straybit.targets.compose.description.copy_key import may_have_writes
 from straybit.targets.compose.description.description import KEY, Description, description_in
 from straybit.targets.compose.evidence.caller_advice import explain_caller
@@ -148,3 +152,19 @@ def test_an_application_is_only_blamed_if_its_store_has_its_data():
     assert "let it connect again" in remedy
     emptied = outage_period(diagnosis=Diagnosis("", "", ("b",), has_left_data=True))
     assert not list(explain_caller(outage_history(faults=[emptied]), APPLICATION))
+
+
+@pytest.mark.parametrize(
+    ("kind", "words", "remedy"),
+    [
+        (ProblemKind.UNSUBSCRIBED, "web had not renewed its subscription", "callers.web.requests"),
+        (ProblemKind.FAILED_REQUEST, "web did not work again", "let it connect again"),
+    ],
+)
+def test_a_lost_subscription_is_no_outage_of_its_service(kind, words, remedy):
+    """Its other requests succeed, and it may be able to do without."""
+    failure = ProbeResult("callers", 50.0, 51.0, (Problem(kind, "a line", "web"),), dependent="web")
+    probes = [ProbeRound(TrialStage.RECOVERY, (failure,))]
+    history = outage_history(probes=probes, dependents=("web",))
+    assert summarize_harm(TrialFindings(history), [Risk.NO_RECOVERY]).endswith(words)
+    assert remedy in " ".join(explain_caller(history, "web"))

@@ -210,7 +210,9 @@ class ServiceCheck:
         if SUBSCRIBE in missing:
             line = f"{self.name} has no subscription in {store}"
         line = "; ".join([line, *self._describe_others(store, since, working)])
-        return Problem(ProblemKind.FAILED_REQUEST, line, self.name)
+        is_connected = missing == [SUBSCRIBE] and len(self.settings.requests[store]) > 1
+        kind = ProblemKind.UNSUBSCRIBED if is_connected else ProblemKind.FAILED_REQUEST
+        return Problem(kind, line, self.name)
 
     def _describe_others(self, store: str, since: float, working: set[str]) -> Iterator[str]:
         """Many clients begin with an optional request that older servers refuse."""

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from straybit.chaos.checkers.dependents import has_store_returned
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.checkers.dependents import has_store_returned, lacks_only_subscription
 from straybit.chaos.checkers.ledger import write_logs
-from straybit.chaos.history.advice import CauseLine, RemedyLine
+from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.visitor import APPLICATION
@@ -17,6 +18,11 @@ def explain_caller(history: TrialHistory, caller: str) -> Iterator[str]:
     if not has_store_returned(history):
         return
     yield CauseLine(f"The store itself had recovered, so the cause is in {caller}.", label="")
+    if lacks_only_subscription(history):
+        yield RemedyLine("let it keep trying to subscribe, even if the store is away for a while.")
+        key = f"callers.{service_of(caller)}.requests"
+        yield AsideLine(f"If it also polls, and misses nothing, remove `subscribe` from {key}.")
+        return
     if caller in (*history.dependents, APPLICATION):
         yield RemedyLine(
             "after an error, let it connect again, look for the current leader, "
