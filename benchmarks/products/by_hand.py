@@ -1,9 +1,10 @@
 """Repeat a fault on a product without straybit, and say which acknowledged writes it has lost.
 
     sudo python benchmarks/products/by_hand.py gitea power
+    sudo python benchmarks/products/by_hand.py prefect kill --service=redis
 
 All data is on an ext4 with the default options, in a temporary file. It needs a Docker engine on
-this machine. The exit code is 1 if the fault did harm, and 0 if not.
+this machine. The exit code is 1 if a write is missing, and 0 if not.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from product import PRODUCTS, CommandFailed, Product, Write, build
 DISK_SIZE = "3G"
 WRITES = 3
 """So many of each kind precede a fault."""
+OUTAGE_S = 8
 POLL_S = 5
 PATIENCE_S = 60
 """How long a product may take to show a write again."""
@@ -107,14 +109,32 @@ def fail_power(product: Product, disk: Disk) -> list[Write]:
     return writes
 
 
-def down_and_up(product: Product, _: Disk) -> list[Write]:
+def down_and_up(product: Product) -> list[Write]:
     writes = write_some(product)
     product.compose("down")
     product.compose("up", "--detach")
     return writes
 
 
-FAULTS = {"power": fail_power, "down-and-up": down_and_up}
+def kill(product: Product, service: str) -> list[Write]:
+    writes = write_some(product)
+    product.compose("kill", service)
+    time.sleep(OUTAGE_S)
+    product.compose("up", "--detach", "--no-deps", service)
+    return writes
+
+
+def apply_fault(product: Product, disk: Disk, options: argparse.Namespace) -> list[Write]:
+    """Return the writes from just before it."""
+    if options.fault == "kill":
+        return kill(product, options.service)
+    return fail_power(product, disk) if options.fault == "power" else down_and_up(product)
+
+
+def show_state(product: Product, when: str) -> None:
+    for service, command in product.facts.get("state", {}).items():
+        output = product.compose("exec", "--no-TTY", service, "sh", "-c", command)
+        print(f"{when} the fault, {service} has {output}")
 
 
 def find_missing(product: Product, writes: list[Write]) -> list[Write]:
@@ -149,8 +169,11 @@ def list_without_policy(product: Product) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("product", choices=PRODUCTS)
-    parser.add_argument("fault", choices=FAULTS)
+    parser.add_argument("fault", choices=["power", "down-and-up", "kill"])
+    parser.add_argument("--service", help="the one to kill")
     options = parser.parse_args()
+    if (options.fault == "kill") != bool(options.service):
+        parser.error("`kill` and --service go together")
 
     build(options.product)
     with tempfile.TemporaryDirectory() as folder:
@@ -161,8 +184,10 @@ def main() -> None:
             product.start()
             disk.sync()
             print("Without a restart policy:", ", ".join(list_without_policy(product)) or "none")
-            latest = FAULTS[options.fault](product, disk)
+            show_state(product, "Before")
+            latest = apply_fault(product, disk, options)
             missing = find_missing(product, [*product.old_writes, *latest])
+            show_state(product, "After")
             print(product.compose("ps", "--all", "--format={{.Service}}: {{.Status}}"))
         finally:
             product.remove()

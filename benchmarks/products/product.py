@@ -10,6 +10,7 @@ folders         those that must exist before the first start
 ready           a command that succeeds once the product can be installed
 install         a command for each service, or for `visitor`, in this order
 commands        `prepare`, `write` and `read`, as they are added to the description
+state           for by_hand.py: a command for each store, which shows what `read` cannot
 """
 
 from __future__ import annotations

@@ -13,3 +13,8 @@ commands:
   read:
     visitor/run: |
       curl --json '{"flow_runs": {"state": {"type": {"any_": ["COMPLETED"]}}}}' localhost:4200/api/flow_runs/filter
+state:
+  postgres: |
+    psql -U prefect -Atc "select count(*) || ' listeners' from pg_stat_activity where query like 'LISTEN%'"
+  redis: |
+    echo "$(redis-cli xadd by-hand "*" event 1 >/dev/null; redis-cli xlen by-hand) messages, after one was added"
