@@ -1,4 +1,3 @@
 FROM straybit-application-prefect
 WORKDIR /opt/prefect
-COPY notes.py .
 ENTRYPOINT ["/usr/bin/tini", "-g", "--"]

@@ -217,6 +217,22 @@ def test_a_backlog_is_no_loss_and_no_late_recovery(start):
     trial.expect_recovered()
 
 
+def test_a_backlog_is_not_late_because_something_else_is_broken(start):
+    """The worker goes on, although another check keeps failing."""
+    description = WITH_WORKER | {"healthy": {"web": "test ! -e /tmp/broken"}}
+    cluster = start(with_worker("again", job_s=1.5), description, volumes=["data"], budget_s=2)
+
+    def break_web():
+        with cluster.trial(Kill("worker")) as trial:
+            trial.watch(8)
+            cluster.exec("web", "touch /tmp/broken")
+        trial.expect_recovered()
+
+    with pytest.raises(TrialFailed) as failure:
+        break_web()
+    assert list(map(str, risks_behind(failure.value))) == ["no recovery"]
+
+
 def test_a_job_that_the_queue_still_holds_is_late(start, monkeypatch):
     """Nobody delivers it again."""
     monkeypatch.setattr(application, "HELD_S", 1)
@@ -252,6 +268,20 @@ def answer(request):
     with pytest.raises(TrialFailed, match="the commands may have lost their login") as failure:
         passes(cluster, Kill("web"))
     assert list(map(str, risks_behind(failure.value))) == ["no recovery"]
+
+
+def test_unreadable_data_is_not_called_an_outage(start):
+    """The front page works, but a new process can neither read nor extend the old file."""
+    source = f"""
+import os
+path = "/nowhere/notes" if os.path.exists("/data/notes") else "/data/notes"
+add = lambda id: print(id, file=open(path, "a"))
+list_all = lambda _: open(path).read()
+{ROUTES}"""
+    services = {"web": python(source, volumes=["data:/data"], **POLICY)}
+    cluster = start(services, CHECKED | PAIR, volumes=["data"], budget_s=3)
+    with pytest.raises(TrialFailed) as failure:
+        passes(cluster, Kill("web"))
     headline = summarize_harm(TrialFindings(history_behind(failure.value)), [Risk.NO_RECOVERY])
     assert "the application ran, but no longer returned data" in headline
 

@@ -149,7 +149,11 @@ class BacklogAudit:
         stalled_s = now - self._progress_at
         if not missing:
             return False
-        if self._has_recovered and (stalled_s < self._backlog.patience_s or not is_late):
+        # Workers may make progress although some other part has not recovered.
+        may_progress = self._has_recovered or self._backlog.has_workers
+        if may_progress and stalled_s < self._backlog.patience_s:
+            return True
+        if self._has_recovered and not is_late:
             return True
 
         layout.late = dict(self._find_late(missing))
