@@ -27,6 +27,7 @@ DISK_SIZE = "3G"
 WRITES = 3
 """So many of each kind precede a fault."""
 OUTAGE_S = 8
+RECONNECT_S = 45
 POLL_S = 5
 PATIENCE_S = 60
 """How long a product may take to show a write again."""
@@ -187,6 +188,7 @@ def main() -> None:
             show_state(product, "Before")
             latest = apply_fault(product, disk, options)
             missing = find_missing(product, [*product.old_writes, *latest])
+            time.sleep(RECONNECT_S if "state" in product.facts else 0)
             show_state(product, "After")
             print(product.compose("ps", "--all", "--format={{.Service}}: {{.Status}}"))
         finally:

@@ -16,7 +16,7 @@ commands:
       -d "logintoken=$$(token login)%2B%5C" | grep -q PASS && token csrf
   write:
     visitor/job: |
-      curl -b cookies -d "action=edit&title=$$ID&text=[[Category:Notes]]&token=$$PREPARED%2B%5C" \
+      curl -b cookies -d "action=edit&title=Note_$$ID&text=[[Category:Notes]]&token=$$PREPARED%2B%5C" \
         'localhost/api.php?format=json' | grep -q '"result":"Success"'
     visitor/upload: |
       echo $$ID | curl -b cookies -F action=upload -F "filename=Note $$ID.txt" -F 'file=@-;filename=note.txt' \

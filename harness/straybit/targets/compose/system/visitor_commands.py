@@ -105,6 +105,15 @@ class VisitorPair(KeyConnection, BatchReader):
         for name, output in self._outputs.items():
             start = " ".join(gate.mask(output[:MAX_WRITTEN_BYTES]).split())[:MAX_QUOTED_LENGTH]
             yield f"`{name}` has printed: {start or 'nothing'}"
+        if self._has_changed_case():
+            yield "That has the id in another case. Store it where it stays as it is, as in a text."
+
+    def _has_changed_case(self) -> bool:
+        """A wiki, for example, begins each title with a capital."""
+        if not self._latest:
+            return False
+        value, output = value_of(self._latest).decode(), self._outputs.get("read", "")
+        return value not in output and value in output.lower()
 
     def require_no_echo(self) -> None:
         """Raise TargetError if `read` prints an id that nobody has written."""
