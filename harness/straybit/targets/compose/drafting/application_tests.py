@@ -43,7 +43,7 @@ class ApplicationTests:
         seen = self._seen
         if not seen.ways_in:
             return
-        for service in [*seen.checked_callers, *seen.unchecked_workers]:
+        for service in seen.checked_callers:
             subject, name = SeenCluster((service,)), json.dumps(service)
             if service not in seen.unkillable:
                 self._outline.add(templates.SERVICE_KILL_TEST, subject, service=name)

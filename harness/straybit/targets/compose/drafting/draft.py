@@ -68,8 +68,7 @@ class SuiteDraft:
             self._disks.add_disk_faults(SeenCluster(tuple(others)))
         if seen.clusters:
             services = set(map(service_of, seen.nodes))
-            callers = [*seen.checked_callers, *seen.unchecked_workers]
-            rebooted = callers if self._outline.is_tested_as_a_whole else ()
+            rebooted = seen.checked_callers if self._outline.is_tested_as_a_whole else ()
             if unknown := sorted(services.difference(in_clusters, seen.s3, rebooted, [TEST])):
                 self._outline.omit("a kill or a partition", SeenCluster(tuple(unknown)), _UNKNOWN)
         elif seen.calls:

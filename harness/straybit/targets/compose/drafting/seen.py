@@ -224,14 +224,6 @@ class SeenApplication:
         return [*own, *(name for name, one in self.callers.items() if one.is_checked)]
 
     @property
-    def unchecked_workers(self) -> list[str]:
-        """The callers that only have to run, and call another service. Only writes test them."""
-        calling = {caller for caller, _ in self.calls}
-        callers = self.drafted_callers.items()
-        unchecked = (name for name, one in callers if not (one.is_checked or one.is_optional))
-        return [name for name in unchecked if name in calling]
-
-    @property
     def with_lasting_files(self) -> set[str]:
         """The services with a volume, or with files in a folder that they may write only later."""
         places = (place.service for place in self.data_places if place.survives)

@@ -549,13 +549,13 @@ def test_a_service_without_a_check_is_only_drafted_with_a_policy():
     assert YAML(typ="safe").load(drafts.description)["x-straybit"]["callers"] == {"b": {}}
 
 
-def test_a_worker_that_only_speaks_http_is_killed_during_writes():
-    """Nothing else would show that it finishes its jobs. `c` calls nobody, so it has none."""
-    callers = {"edge": WEB, "b": TriedCaller(), "c": TriedCaller()}
-    facts = {"callers": callers, "with_policy": "bc", "ports": {"edge": [80]}}
+def test_a_service_that_only_has_to_run_is_not_killed():
+    """No probe would tell that it works again, so that test could have no verdict."""
+    callers = {"edge": WEB, "b": TriedCaller()}
+    facts = {"callers": callers, "with_policy": "b", "ports": {"edge": [80]}}
     drafts = with_keys({"b:edge": "http1"}, {"a": "postgres"}, description=COPY, **facts)
-    assert re.findall(r'Kill\("(\w+)"\)', drafts.tests) == ["edge", "b"]
-    assert "No test of a kill" not in drafts.omissions
+    assert re.findall(r'Kill\("(\w+)"\)', drafts.tests) == ["edge"]
+    assert "No test of a kill or a partition for b" in drafts.omissions
 
 
 @pytest.mark.parametrize(("place", "is_filled"), [(Place.MOUNT, True), (Place.LAYER, False)])
