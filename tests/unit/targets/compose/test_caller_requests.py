@@ -8,6 +8,7 @@ from straybit.engine.capture.messages import TrafficReader
 from straybit.targets.compose.callers.coverage import describe_unchecked
 from straybit.targets.compose.callers.proof import START_S, RequestProof, trace_of
 from straybit.targets.compose.callers.requests import RequestLog
+from straybit.targets.compose.callers.traffic import without_ended
 from straybit.targets.compose.description.callers import CallerSettings, Page, find_mistakes
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import ComposeLink
@@ -170,3 +171,19 @@ def test_each_use_of_a_store_is_checked_or_named():
     description = Description(stores=stores, callers=callers)
     lines = describe_unchecked(description, ["web", "cron", "mail"], links, only_running=["cron"])
     assert [line.partition(":")[0] for line in lines] == ["cron", "web with db", "mail"]
+
+
+def test_only_connections_that_were_over_in_time_are_not_parsed():
+    """An open one may have subscribed, and the reader has the beginning of an older one."""
+    lives = {
+        0: {"open": 1, "data": 2, "gone": 3},
+        1: {"open": 1, "data": 2},
+        2: {"open": 1, "data": 2, "gone": 6},
+        3: {"data": 2, "gone": 3},
+    }
+    events = [
+        TrafficEvent(seq=0, t=t, proxy="web:db", connection=n, event=kind, direction=Direction.UP)
+        for n, life in lives.items()
+        for kind, t in life.items()
+    ]
+    assert without_ended(events, 5) == events[3:]

@@ -19,6 +19,7 @@ from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.callers.ports import listening_ports
 from straybit.targets.compose.callers.proof import RequestProof
+from straybit.targets.compose.callers.requests import RequestLog
 from straybit.targets.compose.callers.traffic import CallerTraffic
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.services import ComposeServices
@@ -200,6 +201,8 @@ class ServiceCheck:
         return list(filter(None, problems.values()))
 
     def _find_missing(self, store: str, since: float) -> Problem | None:
+        if self._has_shown_all(store, since):
+            return None
         working = self._working_kinds(store, since)
         if trusted := {kind for own, kind in self._left_to_healthcheck if own == store}:
             working |= trusted & self._working_kinds(store, since, trusts_healthcheck=True)
@@ -214,11 +217,16 @@ class ServiceCheck:
         kind = ProblemKind.UNSUBSCRIBED if is_connected else ProblemKind.FAILED_REQUEST
         return Problem(kind, line, self.name)
 
+    def _has_shown_all(self, store: str, since: float) -> bool:
+        """Decide without new traffic. A success stays one, but a subscription may have ended."""
+        shown = self._kinds_in(self._traffic.log, store, since) - {SUBSCRIBE}
+        return shown.issuperset(self.settings.requests[store])
+
     def _describe_others(self, store: str, since: float, working: set[str]) -> Iterator[str]:
         """Many clients begin with an optional request that older servers refuse."""
         traffic = self._traffic
         callees = traffic.nodes_of(self.services_of(store))
-        requests = traffic.read().requests(traffic.node_of(self.name), since=since)
+        requests = traffic.read(since).requests(traffic.node_of(self.name), since=since)
         requests = [one for one in requests if one.callee in callees]
         has_success = not all(one.error for one in requests)
         failed = [one for one in requests if one.error and (one.kind != ANY or not has_success)]
@@ -233,8 +241,14 @@ class ServiceCheck:
     def _working_kinds(
         self, store: str, since: float, *, trusts_healthcheck: bool = False
     ) -> set[str]:
+        log = self._traffic.read(since)
+        return self._kinds_in(log, store, since, trusts_healthcheck=trusts_healthcheck)
+
+    def _kinds_in(
+        self, log: RequestLog, store: str, since: float, *, trusts_healthcheck: bool = False
+    ) -> set[str]:
         traffic = self._traffic
-        log, caller = traffic.read(), traffic.node_of(self.name)
+        caller = traffic.node_of(self.name)
         counts = self._proof.select(
             log, caller, started=self.started_at, trusts_healthcheck=trusts_healthcheck
         )

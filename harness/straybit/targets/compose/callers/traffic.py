@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+import math
+from collections.abc import Callable, Collection, Sequence
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
@@ -14,6 +15,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.network.node_names import node_of
 from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.client import ProxyServer
+from straybit_faults.traffic import TrafficEvent
 
 TRACED_RUNS = 3
 """What a service happens to ask during one run of an action is unlikely to come in all."""
@@ -29,21 +31,22 @@ class CallerTraffic:
         self._server = server
         self._callers = callers
         self._reader = TrafficReader(brief=True, sample=True)
-        self._log = RequestLog()
+        self.log = RequestLog()
+        """The requests up to the last `read`."""
         self._next_event = 0
         self.has_gap = False
         """Whether the proxies have dropped traffic unread, so that some is unreadable now."""
 
-    def read(self) -> RequestLog:
-        """Return the requests up to now."""
+    def read(self, since: float = -math.inf) -> RequestLog:
+        """Return the requests up to now. Some of those before `since` may be left out."""
         now = LIVE.now()
         events = self._server.traffic(self._next_event).passages
         if events:
             self.has_gap |= 0 < self._next_event < events[0].seq
             self._next_event = events[-1].seq + 1
         own = [event for event in events if link_ends(event.proxy)[0] in self._callers]
-        self._log.add(self._reader.read(own), now=now)
-        return self._log
+        self.log.add(self._reader.read(without_ended(own, since)), now=now)
+        return self.log
 
     def node_of(self, container: str) -> str:
         """Return the name of a container in the log."""
@@ -68,3 +71,15 @@ class CallerTraffic:
             periods.append((began, LIVE.now()))
         LIVE.pause(1.5 * SETTLE_S)
         return trace_of(self.read(), self.node_of(container), periods)
+
+
+def without_ended(events: Sequence[TrafficEvent], since: float) -> list[TrafficEvent]:
+    """Leave out the connections that both began and ended before a time.
+
+    With a connection for each page, parsing those can take longer than the recovery itself.
+    """
+    early = [event for event in events if event.t < since]
+    opened = {(one.proxy, one.connection) for one in early if one.event == "open"}
+    gone = {(one.proxy, one.connection) for one in early if one.event == "gone"}
+    ended = opened & gone
+    return [event for event in events if (event.proxy, event.connection) not in ended]

@@ -157,7 +157,7 @@ class CallerWatch:
             for callee in check.services_of(store)
         }
         wanted = [link for link in links.server.proxies() if link_ends(link) in pairs]
-        traffic.read()
+        traffic.read(LIVE.now() - RECENT_S)
         new = [one for one in wanted if traffic.has_gap or not links.observed & {one, ALL_LINKS}]
         traffic.has_gap = False
         if new and isinstance(proxies := self._services.proxies, Attachment):

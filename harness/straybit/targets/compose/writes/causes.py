@@ -88,12 +88,14 @@ class LostWrites:
             return _explain_rename(kept, loss)
         if kept.role is FileRole.REWRITTEN:
             return Diagnosis(f"{kept.container} does not sync what it writes to {names}.", _SYNC)
+        # Several services may mount the folder, and nothing shows which of them writes to it.
+        writer = " or ".join(one.container for one in self.way.files if one.path == kept.path)
         if self._row:
             loss_of_files = f"the row is still in {self._row}, but its file is {fate}"
-            cause = f"{loss_of_files}, since {kept.container} never synced it"
+            cause = f"{loss_of_files}, since {writer} never synced it"
         else:
             loss_of_files = f"the files of the latest writes are {fate}"
-            cause = f"{loss_of_files}, since {kept.container} never synced them"
+            cause = f"{loss_of_files}, since {writer} never synced them"
         return Diagnosis(f"{cause}: {names}.", _SYNC)
 
     def _rewritten(self) -> Diagnosis | None:
