@@ -90,6 +90,14 @@ def test_only_the_files_of_a_write_are_named():
     )
 
 
+def test_no_service_is_blamed_alone_for_a_shared_folder():
+    """The worker may only read it."""
+    way = Way(files=[UPLOADS._replace(container="worker"), UPLOADS])
+    losses = {"worker": [FileLoss("/data/uploads/a", 10)]}
+    lost = LostWrites(keys=["a"], way=way, stopped=["web", "worker"], losses=losses)
+    assert "since worker or web never synced them" in lost.diagnose().cause
+
+
 def test_a_rush_leaves_the_workers_a_limited_backlog():
     """They finish one write in a second."""
     backlog = Backlog(delay_s=1, rate=1)
