@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import random
 import subprocess
 import sys
 import tempfile
@@ -26,6 +27,8 @@ from product import PRODUCTS, CommandFailed, Product, Write, build
 DISK_SIZE = "3G"
 WRITES = 3
 """So many of each kind precede a fault."""
+OUTAGES = 4
+OUTAGE_AFTER_S = (1.0, 3.0)
 OUTAGE_S = 8
 RECONNECT_S = 45
 POLL_S = 5
@@ -117,18 +120,25 @@ def down_and_up(product: Product) -> list[Write]:
     return writes
 
 
-def kill(product: Product, service: str) -> list[Write]:
-    writes = write_some(product)
-    product.compose("kill", service)
-    time.sleep(OUTAGE_S)
-    product.compose("up", "--detach", "--no-deps", service)
+def interrupt(product: Product, command: str, service: str) -> list[Write]:
+    """Kill or stop a service several times while writes go on, since some losses need a race."""
+    writes = []
+    for _ in range(OUTAGES):
+        with ThreadPoolExecutor() as pool:
+            writing = pool.submit(lambda: write_some(product) + write_some(product))
+            time.sleep(random.uniform(*OUTAGE_AFTER_S))
+            product.compose(command, service)
+        writes += writing.result()
+        time.sleep(OUTAGE_S)
+        product.compose("up", "--detach", "--no-deps", service)
+        product.wait_until_shown(product.old_writes[0])
     return writes
 
 
 def apply_fault(product: Product, disk: Disk, options: argparse.Namespace) -> list[Write]:
-    """Return the writes from just before it."""
-    if options.fault == "kill":
-        return kill(product, options.service)
+    """Return the writes from around its time."""
+    if options.service:
+        return interrupt(product, options.fault, options.service)
     return fail_power(product, disk) if options.fault == "power" else down_and_up(product)
 
 
@@ -170,11 +180,11 @@ def list_without_policy(product: Product) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("product", choices=PRODUCTS)
-    parser.add_argument("fault", choices=["power", "down-and-up", "kill"])
-    parser.add_argument("--service", help="the one to kill")
+    parser.add_argument("fault", choices=["power", "down-and-up", "kill", "stop"])
+    parser.add_argument("--service", help="the one to kill or to stop")
     options = parser.parse_args()
-    if (options.fault == "kill") != bool(options.service):
-        parser.error("`kill` and --service go together")
+    if (options.fault in ("kill", "stop")) != bool(options.service):
+        parser.error("--service goes with `kill` and `stop`")
 
     build(options.product)
     with tempfile.TemporaryDirectory() as folder:

@@ -5,7 +5,7 @@ import pytest
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.operations import StoreLayout, TrialStage
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import Diagnosis, ProbeResult, ProbeRound
@@ -20,7 +20,7 @@ from straybit.targets.compose.writes.causes import LostWrites
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way, without_logs
 from straybit_faults.disk.private.protocol import FileLoss
 
-from ...chaos.histories import outage_history, outage_period
+from ...chaos.histories import outage_history, outage_period, probe
 
 ENQUEUED, DELIVERED = Hop("web", "queue", True), Hop("worker", "queue", False)
 INSERTED = Hop("web", "db", True)
@@ -28,6 +28,7 @@ ROW = Holder("db", "the table notes")
 UPLOADS = KeptFile("web", "/data/uploads", FileRole.FOLDER, Place.MOUNT)
 LOG = KeptFile("web", "/data/access.log", FileRole.REWRITTEN, Place.MOUNT)
 QUEUED = Way(hops=[ENQUEUED, DELIVERED], holders=[ROW])
+IN_TABLE = Way(hops=[INSERTED, Hop("worker", "db", False)], holders=[ROW])
 DIRECT = Way(hops=[INSERTED], holders=[ROW])
 
 
@@ -37,6 +38,8 @@ DIRECT = Way(hops=[INSERTED], holders=[ROW])
         (QUEUED, ["worker"], [ENQUEUED, DELIVERED], {}, "So it acknowledges a job before it runs"),
         (QUEUED, ["worker", "queue"], [ENQUEUED], {}, "were waiting in queue for worker"),
         (QUEUED, ["worker", "queue"], [ENQUEUED, DELIVERED], {}, "Either it acknowledges"),
+        (IN_TABLE, ["db"], [INSERTED], {"holders": {"a": [ROW]}}, "neither done nor waiting"),
+        (IN_TABLE, ["db"], [INSERTED], {}, "were waiting in db for worker"),
         (QUEUED, ["web"], [], {}, "web had answered, but never sent them to queue"),
         (QUEUED, ["worker", "db"], [ENQUEUED, DELIVERED], {"harmed_stores": ["db"]}, None),
         (QUEUED, ["db"], [ENQUEUED, DELIVERED], {}, None),
@@ -92,8 +95,8 @@ def test_only_the_files_of_a_write_are_named():
 
 def test_no_service_is_blamed_alone_for_a_shared_folder():
     """The worker may only read it."""
-    way = Way(files=[UPLOADS._replace(container="worker"), UPLOADS])
-    losses = {"worker": [FileLoss("/data/uploads/a", 10)]}
+    way = Way(files=[UPLOADS._replace(container="worker")])
+    losses = {name: [FileLoss("/data/uploads/a", 10)] for name in ("worker", "web")}
     lost = LostWrites(keys=["a"], way=way, stopped=["web", "worker"], losses=losses)
     assert "since worker or web never synced them" in lost.diagnose().cause
 
@@ -152,6 +155,20 @@ def test_what_keeps_a_service_down_is_explained_first():
         "To prevent it: give it one.",
         "Its files are gone.",
     ]
+
+
+def test_a_store_is_not_blamed_for_the_late_writes_of_the_application():
+    """Its own writes were refused during the outage, as is to be expected."""
+    refusal = Problem(ProblemKind.FAILED_REQUEST, "no connection", "b", store="b")
+    late = StoreLayout(name=APPLICATION, late={"key": "a queue still holds them"})
+    history = outage_history(
+        probes=[probe(0.0, 0.5, refusal), probe(0.5, 1.0)],
+        workloads=[StoreLayout(name="b", writers=("b",)), late],
+    )
+    software = {"processes": {"b": ["mariadbd"]}, "groups": {}}
+    of_writes = {APPLICATION: ["They wait."]}
+    lines = explain_history(history, [Risk.LATE_RECOVERY], of_writes=of_writes, **software)
+    assert list(lines) == ["They wait."]
 
 
 def test_an_application_is_only_blamed_if_its_store_has_its_data():

@@ -89,7 +89,7 @@ class LostWrites:
         if kept.role is FileRole.REWRITTEN:
             return Diagnosis(f"{kept.container} does not sync what it writes to {names}.", _SYNC)
         # Several services may mount the folder, and nothing shows which of them writes to it.
-        writer = " or ".join(one.container for one in self.way.files if one.path == kept.path)
+        writer = " or ".join(name for name, own in self.losses.items() if loss in own)
         if self._row:
             loss_of_files = f"the row is still in {self._row}, but its file is {fate}"
             cause = f"{loss_of_files}, since {writer} never synced it"
@@ -127,6 +127,12 @@ class LostWrites:
         worker, queue = delivery.service, delivery.store
         delivered = self._count(delivery)
         if queue in self.stopped and (delivered < len(self.keys) or worker not in self.stopped):
+            if (row := self._row) and row.store == queue and queue not in self.harmed_stores:
+                return Diagnosis(
+                    f"the row is in {row}, but its job is neither done nor waiting. "
+                    f"So the outage of {queue} came between the two, or {worker} gave up.",
+                    "queue the job in the transaction of its row, and retry it after an error.",
+                )
             cause = f"the jobs were waiting in {queue} for {worker}, and {queue} did not keep them."
             return Diagnosis(cause, _KEEP_JOBS)
         has_lost_results = any(holder.store in self.harmed_stores for holder in self.way.holders)
