@@ -50,6 +50,9 @@ def _with_harmed_service(findings: TrialFindings, risk: Risk) -> Iterator[str]:
     elif risk is Risk.NO_FAILOVER:
         for store in find_unavailable(history):
             yield from nodes_of(store.layout)
+    elif risk is Risk.LATE_RECOVERY and (late := [one for one in history.workloads if one.late]):
+        for layout in late:
+            yield from nodes_of(layout)
     elif risk is Risk.LATE_RECOVERY:
         recovery = check_recovery(history)
         yield from _stores_with(recovery.failures if recovery.last_problem else (), history)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import TargetError
@@ -160,15 +161,14 @@ def test_what_keeps_a_service_down_is_explained_first():
 def test_a_store_is_not_blamed_for_the_late_writes_of_the_application():
     """Its own writes were refused during the outage, as is to be expected."""
     refusal = Problem(ProblemKind.FAILED_REQUEST, "no connection", "b", store="b")
-    late = StoreLayout(name=APPLICATION, late={"key": "a queue still holds them"})
+    late = StoreLayout(
+        name=APPLICATION, writers=("visitor",), late={"key": "a queue still holds them"}
+    )
     history = outage_history(
         probes=[probe(0.0, 0.5, refusal), probe(0.5, 1.0)],
         workloads=[StoreLayout(name="b", writers=("b",)), late],
     )
-    software = {"processes": {"b": ["mariadbd"]}, "groups": {}}
-    of_writes = {APPLICATION: ["They wait."]}
-    lines = explain_history(history, [Risk.LATE_RECOVERY], of_writes=of_writes, **software)
-    assert list(lines) == ["They wait."]
+    assert stores_behind(TrialFindings(history), [Risk.LATE_RECOVERY]) == [APPLICATION]
 
 
 def test_an_application_is_only_blamed_if_its_store_has_its_data():

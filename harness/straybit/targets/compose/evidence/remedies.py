@@ -73,8 +73,6 @@ def explain_history(
         risks = [risk for risk in risks if risk not in _OF_RECOVERY]
     for lines in () if history.has_restore else of_writes.values():
         yield from lines
-    if of_writes and any(layout.late for layout in history.workloads):  # no store was slow
-        risks = [risk for risk in risks if risk is not Risk.LATE_RECOVERY]
 
     callers = {risk: find_failed_dependent(history, risk) for risk in risks}
     for caller in dict.fromkeys(filter(None, callers.values())):
