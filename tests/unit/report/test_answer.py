@@ -81,12 +81,13 @@ def test_a_fault_is_only_safe_if_no_test_of_it_says_otherwise():
 
 
 def test_refused_data_needs_a_backup():
-    """The test passes, since the server has noticed the damage."""
+    """The test passes, since the server has noticed the damage. That does not make it safe."""
     cells = {"data": "some unreadable", "setbacks": ("node stays down",), "has_unread_data": True}
-    assert lines_of([ran("rot", "passed", "the rot", **cells)])[-1] == (
+    assert lines_of([ran("rot", "passed", "the rot", **cells)]) == [
+        "Needs a backup:",
         "  No wrong data was returned after the rot (node stays down; data: some unreadable). "
-        "Only a backup brings that data back."
-    )
+        "Only a backup brings that data back.",
+    ]
 
 
 def test_only_the_first_gaps_are_in_the_short_answer():

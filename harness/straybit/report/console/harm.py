@@ -124,15 +124,18 @@ def _in_own_words(findings: TrialFindings, risk: Risk) -> str:
 
 
 def _describe_caller(findings: TrialFindings, caller: str, risk: Risk) -> str:
-    clause = _OF_CALLERS[risk].format(caller)
-    if risk is Risk.NO_RECOVERY and lacks_only_subscription(findings.history):
-        clause = f"{caller} had not renewed its subscription"
+    history = findings.history
+    stays_broken = risk is Risk.NO_RECOVERY
     # The visitor is only to blame if each service passes its own checks.
-    is_running = caller == APPLICATION and risk is Risk.NO_RECOVERY
-    if is_running and any(data.unread for data in findings.data):
-        clause = f"{caller} ran, but no longer returned data that it had acknowledged"
-    elif risk is not Risk.NO_FAILOVER and has_store_returned(findings.history):
-        clause = f"the store had recovered, but {clause}"
+    if stays_broken and caller == APPLICATION and any(data.unread for data in findings.data):
+        return f"{caller} ran, but no longer returned data that it had acknowledged"
+
+    if stays_broken and lacks_only_subscription(history):
+        clause = f"{caller} had not renewed its subscription"
+    else:
+        clause = _OF_CALLERS[risk].format(caller)
+    if risk is not Risk.NO_FAILOVER and has_store_returned(history):
+        return f"the store had recovered, but {clause}"
     return clause
 
 

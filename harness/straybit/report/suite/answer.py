@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.journal.attempts import AttemptSummary
@@ -86,10 +87,14 @@ def find_answer(
     more = len(problems) - len(shown)
     if not is_complete and len(gaps) > MAX_GAPS + 1:
         gaps = [*gaps[:MAX_GAPS], f"The report has {len(gaps) - MAX_GAPS} more."]
+    passes = _find_passes(tests)
+    needs_backup = [one for one in passes if one.summary.has_unread_data]
+    safe = [one for one in passes if not one.summary.has_unread_data]
     sections = [
+        Section("Needs a backup", list(_describe_passes(needs_backup))),
         Section("No verdict", list(_describe_each(tests, ERROR))),
         Section("Accepted", list(_describe_each(tests, XFAILED))),
-        Section("Shown to be safe", list(_describe_safe(tests))),
+        Section("Shown to be safe", list(_describe_passes(safe))),
         Section(NOT_TESTED, gaps),
     ]
     omitted = f"The report has {more} more." if more else ""
@@ -144,8 +149,15 @@ def _describe_each(tests: Sequence[SuiteTest], status: str) -> Iterator[str]:
         yield f"{first}{more}: {reason}"
 
 
-def _describe_safe(tests: Sequence[SuiteTest]) -> Iterator[str]:
-    """A fault is only safe if no test of it has seen harm, or has ended without a verdict."""
+class _Pass(NamedTuple):
+    """The `phrase` that names a fault, and a test of it that has passed."""
+
+    phrase: str
+    summary: AttemptSummary
+
+
+def _find_passes(tests: Sequence[SuiteTest]) -> list[_Pass]:
+    """A fault only counts if no test of it has seen harm, or has ended without a verdict."""
     summaries = [(test, test.summary) for test in tests if test.summary]
     doubtful = {
         phrase
@@ -153,11 +165,14 @@ def _describe_safe(tests: Sequence[SuiteTest]) -> Iterator[str]:
         if test.status != PASSED or summary.saw_harm or test.earlier_summaries
         for phrase in summary.phrases
     }
+    passes = (_Pass(phrase, summary) for _, summary in summaries for phrase in summary.phrases)
+    return [one for one in passes if one.phrase not in doubtful]
+
+
+def _describe_passes(passes: Sequence[_Pass]) -> Iterator[str]:
     faults: dict[tuple[str, str], dict[str, None]] = defaultdict(dict)
-    for _, summary in summaries:
-        for phrase in summary.phrases:
-            if phrase not in doubtful:
-                faults[_describe_result(summary)][phrase] = None
+    for phrase, summary in passes:
+        faults[_describe_result(summary)][phrase] = None
     for (beginning, end), phrases in faults.items():
         yield f"{beginning} after {'; '.join(phrases)}{end}"
 

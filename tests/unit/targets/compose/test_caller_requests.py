@@ -1,6 +1,7 @@
 """What the traffic of a service says about whether it works."""
 
 import itertools
+from types import SimpleNamespace
 
 import pytest
 
@@ -8,11 +9,12 @@ from straybit.engine.capture.messages import TrafficReader
 from straybit.targets.compose.callers.coverage import describe_unchecked
 from straybit.targets.compose.callers.proof import START_S, RequestProof, trace_of
 from straybit.targets.compose.callers.requests import RequestLog
-from straybit.targets.compose.callers.traffic import without_ended
+from straybit.targets.compose.callers.traffic import CallerTraffic, without_ended
 from straybit.targets.compose.description.callers import CallerSettings, Page, find_mistakes
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import ComposeLink
 from straybit.targets.compose.description.stores import parse_store
+from straybit_faults.proxy import events as proxy_events
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -187,3 +189,21 @@ def test_only_connections_that_were_over_in_time_are_not_parsed():
         for kind, t in life.items()
     ]
     assert without_ended(events, 5) == events[3:]
+
+
+@pytest.mark.parametrize("keeps_up", [True, False])
+def test_traffic_that_is_not_needed_yet_is_not_dropped(monkeypatch, keeps_up):
+    """After a gap, a missing request would no longer fail a test."""
+    monkeypatch.setattr(proxy_events, "MAX_TRAFFIC", 4 * proxy_events.OVERHEAD)
+    record = proxy_events.TrafficLog()
+    server = SimpleNamespace(traffic=lambda seq: SimpleNamespace(passages=record.since(seq)))
+    traffic = CallerTraffic(None, server, ["web"])
+    record.record("web:db", 0, Direction.UP, "open", b"")
+    traffic.read()
+
+    for _ in range(10):
+        record.record("web:db", 0, Direction.UP, "data", b"*1\r\n$4\r\nPING\r\n")
+        if keeps_up:
+            traffic.keep_up(0)
+    traffic.read()
+    assert traffic.has_gap != keeps_up

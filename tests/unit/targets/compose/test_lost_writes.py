@@ -16,6 +16,7 @@ from straybit.report.console.harm import summarize_harm
 from straybit.targets.compose.description.copy_key import may_have_writes
 from straybit.targets.compose.description.description import KEY, Description, description_in
 from straybit.targets.compose.evidence.caller_advice import explain_caller
+from straybit.targets.compose.evidence.policy_advice import explain_missing_policy
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.writes.causes import LostWrites
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way, without_logs
@@ -57,6 +58,21 @@ def test_a_cause_needs_its_evidence(way, stopped, hops, more, words):
     by_key = None if hops is None else {"a": hops}
     diagnosis = LostWrites(keys=["a"], way=way, stopped=stopped, hops=by_key, **more).diagnose()
     assert words in diagnosis.cause if words else diagnosis is None
+
+
+@pytest.mark.parametrize(("harmed", "has_remedy"), [([], True), (["queue"], False)])
+def test_a_queue_that_loses_every_write_gets_only_the_remedy_of_its_store(harmed, has_remedy):
+    """The short answer would otherwise tell one cause twice."""
+    hops = {"a": [ENQUEUED]}
+    lost = LostWrites(keys=["a"], way=QUEUED, stopped=["queue"], hops=hops, harmed_stores=harmed)
+    assert bool(lost.diagnose().remedy) == has_remedy
+
+
+def test_all_services_without_a_policy_are_named_in_one_phrase():
+    """The remedy names them in the same way."""
+    diagnosis = explain_missing_policy(["db", "queue", "web"], may_be_optional=[])
+    assert diagnosis.cause.startswith("db, queue and web have no `restart` policy")
+    assert diagnosis.remedy.startswith("give db, queue and web `restart: unless-stopped`")
 
 
 @pytest.mark.parametrize(

@@ -202,6 +202,7 @@ class ServiceCheck:
 
     def _find_missing(self, store: str, since: float) -> Problem | None:
         if self._has_shown_all(store, since):
+            self._traffic.keep_up(since)  # another container may still need it
             return None
         working = self._working_kinds(store, since)
         if trusted := {kind for own, kind in self._left_to_healthcheck if own == store}:

@@ -15,10 +15,12 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.network.node_names import node_of
 from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.client import ProxyServer
+from straybit_faults.proxy.events import OVERHEAD
 from straybit_faults.traffic import TrafficEvent
 
 TRACED_RUNS = 3
 """What a service happens to ask during one run of an action is unlikely to come in all."""
+MAX_UNPARSED_BYTES = 64 << 20
 
 
 class CallerTraffic:
@@ -34,19 +36,33 @@ class CallerTraffic:
         self.log = RequestLog()
         """The requests up to the last `read`."""
         self._next_event = 0
+        self._unparsed: list[TrafficEvent] = []
+        self._unparsed_bytes = 0
         self.has_gap = False
         """Whether the proxies have dropped traffic unread, so that some is unreadable now."""
 
     def read(self, since: float = -math.inf) -> RequestLog:
         """Return the requests up to now. Some of those before `since` may be left out."""
         now = LIVE.now()
+        self._fetch()
+        events, self._unparsed, self._unparsed_bytes = self._unparsed, [], 0
+        self.log.add(self._reader.read(without_ended(events, since)), now=now)
+        return self.log
+
+    def keep_up(self, since: float) -> None:
+        """Save the traffic for a later `read`, before the proxies drop it. That is much faster."""
+        self._fetch()
+        if self._unparsed_bytes > MAX_UNPARSED_BYTES:
+            self.read(since)
+
+    def _fetch(self) -> None:
         events = self._server.traffic(self._next_event).passages
         if events:
             self.has_gap |= 0 < self._next_event < events[0].seq
             self._next_event = events[-1].seq + 1
         own = [event for event in events if link_ends(event.proxy)[0] in self._callers]
-        self.log.add(self._reader.read(without_ended(own, since)), now=now)
-        return self.log
+        self._unparsed += own
+        self._unparsed_bytes += sum(len(event.data) + OVERHEAD for event in own)
 
     def node_of(self, container: str) -> str:
         """Return the name of a container in the log."""

@@ -5,17 +5,12 @@ from __future__ import annotations
 import json
 
 from straybit.targets.compose.drafting import templates
-from straybit.targets.compose.drafting.outline import SuiteOutline
+from straybit.targets.compose.drafting.outline import Family
 from straybit.targets.compose.drafting.seen import SeenCluster
 
 
-class ApplicationTests:
+class ApplicationTests(Family):
     """A reboot, `down` and `up`, updates, and the tests with writes."""
-
-    def __init__(self, outline: SuiteOutline) -> None:
-        self._outline = outline
-        self._seen = outline.seen
-        self._description = outline.description
 
     def add_whole_application(self) -> None:
         """Add those that fit, if the tests run on a copy."""

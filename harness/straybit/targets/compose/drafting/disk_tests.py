@@ -9,20 +9,15 @@ from straybit.stores.facts import DataFiles
 from straybit.targets.compose.drafting import templates
 from straybit.targets.compose.drafting.outline import (
     NO_WORKLOAD,
-    SuiteOutline,
+    Family,
     node_source,
     with_data,
 )
 from straybit.targets.compose.drafting.seen import SeenCluster
 
 
-class DiskTests:
+class DiskTests(Family):
     """Bit rot and power failures."""
-
-    def __init__(self, outline: SuiteOutline) -> None:
-        self._outline = outline
-        self._seen = outline.seen
-        self._description = outline.description
 
     def add_disk_faults(self, cluster: SeenCluster) -> None:
         """Add those that fit, or the reason why none does."""

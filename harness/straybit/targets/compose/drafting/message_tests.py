@@ -10,7 +10,7 @@ from straybit.targets.compose.drafting import templates
 from straybit.targets.compose.drafting.outline import (
     NO_KNOWN_LINE,
     NO_WORKLOAD,
-    SuiteOutline,
+    Family,
     with_data,
 )
 from straybit.targets.compose.drafting.seen import ROUTINE_S, SeenCluster
@@ -25,13 +25,8 @@ CRC_CHECK = "gossip-crc"
 """The name that the manual teaches for the check of gossip."""
 
 
-class MessageTests:
+class MessageTests(Family):
     """Flips in uploads, in routine messages and in writes."""
-
-    def __init__(self, outline: SuiteOutline) -> None:
-        self._outline = outline
-        self._seen = outline.seen
-        self._description = outline.description
 
     def add_upload(self) -> None:
         """Add the test of MD5."""

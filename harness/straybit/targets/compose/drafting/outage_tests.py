@@ -11,7 +11,7 @@ from straybit.stores.facts import FailoverMode
 from straybit.targets.compose.drafting import templates
 from straybit.targets.compose.drafting.outline import (
     NO_WORKLOAD,
-    SuiteOutline,
+    Family,
     node_source,
     with_data,
 )
@@ -30,13 +30,8 @@ _NO_GROUP = "no entry of `groups` has just these services"
 _NO_KEYS = "it has no `s3`, and no working driver or `put` and `get`"
 
 
-class OutageTests:
+class OutageTests(Family):
     """Kills, partitions, restarts and storms."""
-
-    def __init__(self, outline: SuiteOutline) -> None:
-        self._outline = outline
-        self._seen = outline.seen
-        self._description = outline.description
 
     def add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
         """Add the kill of one node, and its partition or a failover."""

@@ -95,6 +95,15 @@ class SuiteOutline:
         return json.dumps(names[0] if len(names) == 1 else names)
 
 
+class Family:
+    """Adds related tests to an outline."""
+
+    def __init__(self, outline: SuiteOutline) -> None:
+        self._outline = outline
+        self._seen = outline.seen
+        self._description = outline.description
+
+
 def node_source(node: str, leader: str) -> str:
     """Return the expression that names the leader if there is one, or else this node."""
     return f'{leader}  # or any node, such as "{node}"' if leader else f'"{node}"'

@@ -106,7 +106,7 @@ class VisitorPair(KeyConnection, BatchReader):
             start = " ".join(gate.mask(output[:MAX_WRITTEN_BYTES]).split())[:MAX_QUOTED_LENGTH]
             yield f"`{name}` has printed: {start or 'nothing'}"
         if self._has_changed_case():
-            yield "That has the id in another case. Store it where it stays as it is, as in a text."
+            yield "That has the id in another case. Put the id in a field that keeps its case."
 
     def _has_changed_case(self) -> bool:
         """A wiki, for example, begins each title with a capital."""

@@ -187,8 +187,11 @@ class ApplicationWrites:
                 label="",
             )
         elif diagnosis := self._collect_evidence(ledger, history).diagnose():
-            yield CauseLine(diagnosis.cause, where)
-            yield RemedyLine(diagnosis.remedy)
+            if diagnosis.remedy:
+                yield CauseLine(diagnosis.cause, where)
+                yield RemedyLine(diagnosis.remedy)
+            else:
+                yield f"Lost{where}: {diagnosis.cause}"
 
     def quote_error(self, history: TrialHistory) -> str:
         """Return a line about an error that the application keeps logging, or an empty string."""

@@ -16,11 +16,11 @@ _SYNC = (
     "If the code is not yours, look for a setting that does that."
 )
 _REPLACE = "write a new file, call fsync on it, rename it, and call fsync on the folder."
-_ACKNOWLEDGE_LATE = "acknowledge a job only when it is done. In Celery, that is `task_acks_late`."
-_KEEP_JOBS = (
-    "make both the queue and each message durable, and wait until the broker confirms it. "
-    "In AMQP, that is `delivery_mode=2` with publisher confirms; in Redis, `appendfsync always`."
+_ACKNOWLEDGE_LATE = (
+    "acknowledge a job only when it is done. "
+    "If the code is not yours, look for a setting that does that, like Celery's `task_acks_late`."
 )
+_KEEP_JOBS = "make both the queue and each job durable, and wait until the store confirms the job."
 _FORGIVEN = (
     "Some file systems forgive that: ext4 with its default options writes such a file early, "
     "and straybit's disks do not."
@@ -52,7 +52,10 @@ class LostWrites:
     """Whether their reads have only failed. Then nothing but a damaged file explains that."""
 
     def diagnose(self) -> Diagnosis | None:
-        """Return the first cause that the evidence shows."""
+        """Return the first cause that the evidence shows.
+
+        It has no remedy if it only follows from a loss in a store, which gets its own.
+        """
         causes = [self._unsynced, self._rewritten]
         if not self.is_unreadable:
             causes += [self._unread, self._in_queue, self._too_early]
@@ -134,7 +137,7 @@ class LostWrites:
                     "queue the job in the transaction of its row, and retry it after an error.",
                 )
             cause = f"the jobs were waiting in {queue} for {worker}, and {queue} did not keep them."
-            return Diagnosis(cause, _KEEP_JOBS)
+            return Diagnosis(cause, "" if queue in self.harmed_stores else _KEEP_JOBS)
         has_lost_results = any(holder.store in self.harmed_stores for holder in self.way.holders)
         if not delivered or worker not in self.stopped or has_lost_results:
             return None
