@@ -30,7 +30,7 @@ def nodes(cluster):
 def test_a_replica_that_shows_nothing_cannot_pass(cluster, nodes):
     """Its filter is named. Among shards, such a node is no error."""
     nodes[0].followers = nodes[:2]
-    with pytest.raises(TargetError, match=r"gossip-3 should have a copy.*replicate_do_db=shop"):
+    with pytest.raises(TargetError, match=r"gossip-3 should have a replica.*replicate_do_db=shop"):
         with surveyed(cluster, nodes, filters=("replicate_do_db=shop",)):
             pass
     with surveyed(cluster, nodes, is_sharded=True):
@@ -46,7 +46,7 @@ def test_a_replica_that_cannot_be_read_cannot_pass(cluster, nodes):
         raise OSError("no such table")
 
     nodes[2].read = refuse
-    with surveyed(cluster, nodes), pytest.raises(InvalidTrial, match="should have a copy, but"):
+    with surveyed(cluster, nodes), pytest.raises(InvalidTrial, match="should have a replica, but"):
         cluster.trial(Kill("gossip-2")).play()
 
 

@@ -52,7 +52,7 @@ def expect_everything(trial):
 
 
 @pytest.mark.parametrize(
-    ("client", "fate"), [(Log, "is missing in the copies of"), (Queue, "reached no consumer")]
+    ("client", "fate"), [(Log, "is missing in the replicas on"), (Queue, "reached no consumer")]
 )
 def test_a_message_that_was_only_acknowledged_is_lost(broker, client, fate):
     """The test expects nothing."""
@@ -62,7 +62,7 @@ def test_a_message_that_was_only_acknowledged_is_lost(broker, client, fate):
 
 def test_a_consumed_message_that_one_copy_lacks_is_lost(broker):
     """The consumers alone would hide that."""
-    with pytest.raises(TrialFailed, match="is missing in the copy of gossip-3:"):
+    with pytest.raises(TrialFailed, match="is missing in the replica on gossip-3:"):
         run(broker, Log, lambda: broker.copies["gossip-3"].pop(20))
 
 
@@ -110,7 +110,7 @@ def test_a_changed_message_is_told_once(broker, client):
 
 def test_a_value_that_nobody_sent_is_found_in_one_copy(broker):
     """No consumer gets it."""
-    with pytest.raises(TrialFailed, match="nobody sent: 'hello', in the copy of gossip-2"):
+    with pytest.raises(TrialFailed, match="nobody sent: 'hello', in the replica on gossip-2"):
         run(broker, Log, lambda: broker.copies["gossip-2"].update({broker.skip_offset(): b"hello"}))
 
 
@@ -148,7 +148,7 @@ def test_a_flip_has_no_verdict_if_other_nodes_deliver_its_message(broker):
         def receive(self, topic):
             return [] if self.node == "gossip-2" else super().receive(topic)
 
-    with pytest.raises(InvalidTrial, match="the copy of gossip-2 was not checked"):
+    with pytest.raises(InvalidTrial, match="the replica on gossip-2 was not checked"):
         run(broker, SilentOnOneNode, lambda: flip_towards(broker, "gossip-2"))
 
 
@@ -491,8 +491,8 @@ def test_copies_are_named_only_if_the_client_reads_them(broker):
     own = describe_data(run(broker, Log).history)
     other = describe_data(run(Broker(broker.cluster), ThroughLeader).history)
 
-    assert own.endswith("are in the copies of gossip-1, gossip-2, gossip-3")
-    assert other.endswith("are in the log; the client does not say whose copy it reads")
+    assert own.endswith("are in the replicas on gossip-1, gossip-2, gossip-3")
+    assert other.endswith("are in the log; the client does not say whose replica it reads")
 
 
 def test_a_stored_history_gives_the_same_findings(broker):
@@ -569,7 +569,7 @@ def test_the_load_of_a_storm_pauses_for_each_audit(broker):
 
 def test_a_storm_finds_the_loss_of_an_earlier_rounds_message(broker):
     """Its last round reads the log from the start."""
-    with pytest.raises(TrialFailed, match=r"Round 6 .* 1 of \d+ .* in the copy of gossip-2"):
+    with pytest.raises(TrialFailed, match=r"Round 6 .* 1 of \d+ .* in the replica on gossip-2"):
         storm(broker, Log, at_offset=250, action=lambda: broker.copies["gossip-2"].pop(10))
 
 

@@ -12,8 +12,8 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 @pytest.mark.parametrize(
     ("appendonly", "exit_code", "line"),
     [
-        ("yes", 0, "reached a consumer, and are in the copy of broker"),
-        ("no", 1, r"\d+ of [\d,]+ acknowledged messages are missing in the copy of broker"),
+        ("yes", 0, "reached a consumer, and are in the replica on broker"),
+        ("no", 1, r"\d+ of [\d,]+ acknowledged messages are missing in the replica on broker"),
     ],
     ids=["persistent", "in-memory"],
 )

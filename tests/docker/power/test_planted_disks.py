@@ -99,7 +99,7 @@ def test_an_emptied_replica_must_get_its_data_again(start, compose_file):
 
     cluster.exec("replica", rejoin)
     with (
-        pytest.raises(InvalidTrial, match="prints its own copy"),
+        pytest.raises(InvalidTrial, match="prints its own replica"),
         cluster.trial(EmptyDisk("replica")),
     ):
         cluster.exec("replica", "echo -h primary >/tmp/options")

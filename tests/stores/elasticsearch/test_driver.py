@@ -164,7 +164,7 @@ def test_an_unassigned_copy_is_explained(server, driver):
     server.publish("a", None)
     deciders = [{"decider": "same_shard"}, {"explanation": "above the low watermark"}]
     server.replies["_cluster/allocation"] = {"node_allocation_decisions": [{"deciders": deciders}]}
-    with pytest.raises(OSError, match=r"1 of 2 copies .* low watermark"):
+    with pytest.raises(OSError, match=r"1 of 2 replicas .* low watermark"):
         driver.require_health()
 
 

@@ -55,7 +55,7 @@ def test_a_topic_with_one_replica_does_not_survive_its_disk(project):
     project.tests.write_text(TEST.format(node=add_topic(project, "orders", 1)))
 
     output = expect_verdicts(project, {"test_empty": "failed .*your topic orders"})
-    assert "Likely cause: your topic orders has only one copy" in output
+    assert "Likely cause: your topic orders is on only one node" in output
 
     project.edit("check_own_data: true", "check_own_data: true\n      exempt: [orders]")
     output = expect_verdicts(project, {"test_empty": "passed"})

@@ -24,4 +24,4 @@ def test_the_settings_decide_what_is_lost(project):
     project.edit("flush_messages: auto", "flush_messages: 1")
     expect_verdicts(project, {POWER: "passed"})
     (test,) = load_result(project.folder / "report").tests
-    assert "are in the copies of a, b, c" in test.data[-1].summary
+    assert "are in the replicas on a, b, c" in test.data[-1].summary

@@ -97,7 +97,7 @@ class Nats(MessageServer):
         before = self._bytes_from_peer(node)
         yield
         passed_on = self._bytes_from_peer(node) - before
-        assert passed_on < LARGE_BYTES, "a read of the own copy must not need the peer"
+        assert passed_on < LARGE_BYTES, "a local read must not need the peer"
 
     def _bytes_from_peer(self, node):
         return sum(route["in_bytes"] for route in self._monitor(node, "/routez")["routes"])

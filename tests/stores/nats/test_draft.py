@@ -17,7 +17,7 @@ def test_a_killed_leader_loses_no_message(project):
     draft_suite(project, "nats", is_running=False)
 
     output = expect_verdicts(project, {KILL: "passed MASKED"})
-    assert "reached a consumer, and are in the copies of nats-1, nats-2, nats-3" in output
+    assert "reached a consumer, and are in the replicas on nats-1, nats-2, nats-3" in output
     assert re.search(r"order: held in [\d,]+ messages", output)
     page = (project.folder / "report" / "report.html").read_text()
     assert "<b>sends</b> through nats-1" in page

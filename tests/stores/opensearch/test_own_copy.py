@@ -43,7 +43,7 @@ def test_a_node_reads_only_its_own_copy(project):
             assert driver.get("first") == VALUE
             with pytest.raises(OSError, match="no_shard_available"):
                 driver.read(["first"])
-            with pytest.raises(OSError, match=r"1 of 3 copies .*allocation\.exclude"):
+            with pytest.raises(OSError, match=r"1 of 3 replicas .*allocation\.exclude"):
                 driver.require_health()
 
     indices = f"{curl}/_cat/indices?expand_wildcards=all"

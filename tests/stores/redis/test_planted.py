@@ -156,7 +156,7 @@ class TestDefects(PlantedDefects):
         Defect(KeepsItsConnection, "a_late_reply_is_a_timeout", "not answer the next request"),
         Defect(TakesAFailedReadForNothing, "a_cut_reply_is_no_answer-SCAN", "fail, or else be"),
         Defect(AsksThePrimaryFirst, "a_read_shows_the_own_copy", "must not connect to the peer"),
-        Defect(DeniesItsCopy, "read_denies_no_copy", "must not deny its copy"),
+        Defect(DeniesItsCopy, "read_denies_no_copy", "must not deny its replica"),
         Defect(AlwaysLeads, "only_the_leader_says_that_it_leads", "must say that it follows"),
         Defect(LeavesAMark, LISTING, "must change nothing"),
         Defect(SurveysNothing, DECIDING, "could not read `appendonly`"),

@@ -304,12 +304,12 @@ class _Rules:
         if (divergence := self.change.divergence) is None:
             return None
         nodes = ", ".join(divergence.nodes)
-        risk, predicate = Risk.WRONG_DATA, f"has changed on {nodes}, and its copies differ"
+        risk, predicate = Risk.WRONG_DATA, f"has changed on {nodes}, and its replicas differ"
         if divergence.is_loss:
-            risk, predicate = Risk.LOST_OLD_DATA, f"lacks data on {nodes} that another copy has"
+            risk, predicate = Risk.LOST_OLD_DATA, f"lacks data on {nodes} that another replica has"
         if excuse := self._why_copies_may_differ():
             return self._harm(risk, predicate, excuse=excuse)
-        excuse = "a copy may only lag" if divergence.lasted_s < MIN_DIVERGENCE_S else ""
+        excuse = "a replica may only lag" if divergence.lasted_s < MIN_DIVERGENCE_S else ""
         return self._harm(risk, predicate, excuse=excuse, may_pass=True)
 
     def _why_copies_may_differ(self) -> str:

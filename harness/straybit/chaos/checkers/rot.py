@@ -191,11 +191,11 @@ class RotFindings:
         if not self.was_met:
             advice = "Make the node read it inside the `with` block, for example with a scrub"
             if rot.other_paths:
-                advice += f", or aim at another copy with path={rot.other_paths[0]!r}"
+                advice += f", or aim at another file with path={rot.other_paths[0]!r}"
             return f"nothing shows that the damage in {rot.receipt} was read. {advice}"
         if rot.is_copy_of_queue and not self.detections and self.repaired_at is None:
             return (
-                "no check named the damage, and consumers may not have read the copy of "
+                "no check named the damage, and consumers may not have read the replica on "
                 f"{self.node}. Test bit rot on a broker with a single node"
             )
         return "" if self.refusal else rot.why_unchecked

@@ -1,6 +1,6 @@
 """A replaced disk: a node comes back with empty volumes, and must get its data again.
 
-Where a command or a client reads the node's own copy, that tells what the node has.
+Where a command or a client reads the node's own replica, that tells what the node has.
 A read of S3 does not, because it asks the other nodes. There, the workload's keys and values
 that were in the node's files must be in them again. A queue moves on, so any of its messages do.
 """
@@ -130,12 +130,12 @@ class _Holding:
         if not any(self._shown.values()):
             return (
                 f"the workload's data was not found in the files of {node}, so nothing shows "
-                "when it is back. Give that node a `read` that prints its own copy"
+                "when it is back. Give that node a `read` that prints its own replica"
             )
         if self._in_files and self._in_files.isdisjoint(self._search()):
             return (
                 f"none of the ids that were in the files of {node} is there again. "
-                "Check that `read` prints its own copy, and does not ask another node"
+                "Check that `read` prints its own replica, and does not ask another node"
             )
         return ""
 

@@ -158,7 +158,7 @@ class _Joined(_Change):
         return problems
 
     def _gather_evidence(self) -> set[CopyEvidence]:
-        """Look for the node's own copy once, at the end of a trial in which it has shown data."""
+        """Look for its own replica once, at the end of a trial in which it has shown data."""
         if self._took_s is not None and not self._evidence:
             find = partial(find_evidence, node=self._node, arrival=self._arrival)
             try:
@@ -189,7 +189,7 @@ class _Joined(_Change):
         if not self._newcomers:
             return (
                 f"{unknown}. It is described like {self._member}, "
-                "which needs a driver, or a `read` that prints its own copy"
+                "which needs a driver, or a `read` that prints its own replica"
             )
         if CopyEvidence.NONE not in self._gather_evidence():
             return ""
@@ -198,7 +198,7 @@ class _Joined(_Change):
         return (
             f"{unknown}. Its reads may come from another node: they depend on the network or on "
             "a shared volume, and its own volumes lack that data. "
-            "Check that it keeps data, and that `read` prints its own copy"
+            "Check that it keeps data, and that `read` prints its own replica"
         )
 
 

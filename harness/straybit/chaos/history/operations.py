@@ -264,7 +264,7 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     server_count: int = 1
     """How many reads in a row meet every server behind a node."""
     reads_own_copies: bool = False
-    """Whether a read shows the node's own copy, and not what an application would get."""
+    """Whether a read shows the node's own replica, and not what an application would get."""
     left_out: dict[str, str] = {}
     """The reason for each kind of operation that did not work alone, and for each node."""
     keeps_data_s: float | None = None

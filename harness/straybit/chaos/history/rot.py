@@ -31,7 +31,7 @@ class RotReceipt(msgspec.Struct, frozen=True, kw_only=True):
     def __str__(self) -> str:
         first, *others = self.changes
         change = f"0x{first.before} became 0x{first.after}" if first.after else "it was cut"
-        copies = f", in the first of {len(self.changes)} copies" if others else ""
+        copies = f", in the first of {len(self.changes)} places" if others else ""
         return f"{self.path} of {self.node} ({change} at offset {first.offset}{copies})"
 
 

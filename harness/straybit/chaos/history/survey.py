@@ -6,7 +6,7 @@ from enum import StrEnum
 
 import msgspec
 
-SINGLE_COPY = "has only one copy"
+SINGLE_COPY = "is on only one node"
 """A flaw of a dataset, in the same form as its `volatility`."""
 
 

@@ -26,7 +26,7 @@ EFFECTS = keys.EFFECTS | messages.EFFECTS | transactions.EFFECTS
 WRITES = keys.WRITES | messages.WRITES | transactions.WRITES
 READS = keys.READS | messages.READS | transactions.READS
 OWN_COPY = frozenset({Kind.SCAN, Kind.READ_LOG})
-"""The reads that promise a node's own copy."""
+"""The reads that promise a node's own replica."""
 
 
 def clauses_for(server_type: type[Server]) -> dict[str, Clause]:

@@ -34,7 +34,7 @@ def _await_keys(run: Run, keys: Collection[str]) -> None:
     def check() -> None:
         for node in run.server.nodes:
             missing = set(keys) - run.server.values(node, run.name).keys()
-            assert not missing, f"a write must reach each copy, and {node.name} lacks {missing}"
+            assert not missing, f"a write must reach each replica, and {node.name} lacks {missing}"
 
     eventually(check)
 
@@ -87,7 +87,7 @@ def read_denies_no_copy(run: Run) -> None:
     _await_keys(run, [key])
     for node in run.server.nodes:
         values = run.connect(node).read([key])
-        assert not isinstance(values, RelayedValues), f"{node.name} must not deny its copy"
+        assert not isinstance(values, RelayedValues), f"{node.name} must not deny its replica"
 
 
 def put_replaces_whole_values(run: Run) -> None:

@@ -27,7 +27,7 @@ def a_read_shows_the_own_copy(run: Run, prepare: PrepareRead) -> None:
     follower = run.server.peer_of(leader)
 
     def check(driver: AnyDriver) -> None:
-        assert_equal(read.ask(driver), read.expected, "a follower must show its copy")
+        assert_equal(read.ask(driver), read.expected, "a follower must show its data")
 
     with closing(run.connect(follower)) as driver:
         eventually(lambda: check(driver))
@@ -47,8 +47,8 @@ def a_read_shows_the_own_copy(run: Run, prepare: PrepareRead) -> None:
     error_of(lambda: check(driver))  # its login may need a quorum
     with run.server.reading_alone(follower):
         error = error_of(read_alone)
-    assert not lookups, "a read of the own copy must not connect to the peer"
-    assert error is None, f"a read of the own copy must not need the peer, got {error!r}"
+    assert not lookups, "a local read must not connect to the peer"
+    assert error is None, f"a local read must not need the peer, got {error!r}"
 
 
 def health_needs_the_node_and_its_peer(run: Run, prepare: PrepareWrite) -> None:

@@ -141,7 +141,7 @@ class KeyServer(Server):
 
     @abstractmethod
     def values(self, node: Node, run: str) -> Mapping[str, bytes]:
-        """Return all that a run has in the node's own copy, by key."""
+        """Return all that a run has in the node's own replica, by key."""
 
 
 class TransactionServer(KeyServer):
@@ -149,7 +149,7 @@ class TransactionServer(KeyServer):
 
     @abstractmethod
     def lists(self, node: Node, run: str) -> Mapping[str, list[int]]:
-        """Return all lists of a run in the node's own copy, by name."""
+        """Return all lists of a run in the node's own replica, by name."""
 
 
 class Stored(NamedTuple):

@@ -58,7 +58,7 @@ def a_watch_reads_the_users_data_and_changes_nothing(run: Run, prepare: PrepareW
             is_same = one.kept == one.sampled and not (one.shrunk_by or one.rewound_by)
             assert is_same, f"data at rest must be unchanged: {one}"
             assert not one.was_written, f"nobody has written {one}"
-            assert not one.divergence, f"the copies must agree: {one}"
+            assert not one.divergence, f"the replicas must agree: {one}"
 
     def begin() -> None:
         watch = OwnDataWatch(

@@ -36,7 +36,7 @@ def a_replica_only_reads_and_says_so(run: Run) -> None:
     driver = run.connect(run.follower())
 
     def check() -> None:
-        assert_equal(driver.read_lists([name]), ([[1, 2]], True), "a replica must show its copy")
+        assert_equal(driver.read_lists([name]), ([[1, 2]], True), "a replica must show its data")
 
     eventually(check)
     assert_equal(driver.transact([(name, None)], LEVEL), ([[1, 2]], True), "so in a transaction")

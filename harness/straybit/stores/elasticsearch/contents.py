@@ -40,7 +40,7 @@ def read_index(ask: _Ask, dataset: Dataset, sample: Sample, *, node_id: str) -> 
     for shard, copies in shards.items():
         nodes = [copy["node"] for copy in copies if copy["state"] in ("STARTED", "RELOCATING")]
         if not nodes:
-            raise ServerError(f"no copy of its shard {shard} works")
+            raise ServerError(f"no replica of its shard {shard} works")
         if node_id not in nodes:
             continue
         if shard not in sample.keys:

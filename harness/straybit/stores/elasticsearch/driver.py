@@ -313,7 +313,7 @@ class ElasticsearchDriver(HttpDriver[ElasticsearchSettings], Flusher, LateSaver,
             self._settled_state = state.uuid, self.run.stops_all
             state = self._state()
         if inactive := [copy for copy in state.copies if not copy.is_active]:
-            share = f"{len(inactive)} of {len(state.copies)} copies of straybit's index"
+            share = f"{len(inactive)} of {len(state.copies)} replicas of straybit's index"
             raise OSError(f"{share} do not work: {self._explain_allocation(inactive)}")
         indices = self._ask("GET", "_cluster/health?level=indices").get("indices", {})
         if red := [name for name, index in indices.items() if index.get("status") == "red"]:

@@ -191,7 +191,7 @@ class KafkaDriver(BrokerDriver[KafkaSettings, Channel], LogReader, DatasetReader
         if placement.leader is None:
             raise OSError("the topic has no leader")
         if self._own_id not in placement.in_sync:
-            raise OSError("its copy of the topic is not in sync")
+            raise OSError("its replica of the topic is not in sync")
 
     def find_listeners(self) -> Iterator[Listener]:
         """See Driver. Clients resolve their own patterns, so only a topic of ours reveals one."""

@@ -41,7 +41,7 @@ class KafkaSettings(StoreSettings, frozen=True, kw_only=True):
     durability: ClassVar[Mapping[str, str]] = {
         "acks": "or 1, which lets the leader acknowledge alone",
         "replication_factor": "or the number of brokers that keep the topic",
-        "min_insync_replicas": "or the number of copies that `acks: all` needs",
+        "min_insync_replicas": "or the number of replicas that `acks: all` needs",
         "flush_messages": "or default, or 1, which syncs each message to disk",
     }
     followers = ("replication_factor", "min_insync_replicas", "flush_messages")

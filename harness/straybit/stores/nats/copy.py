@@ -33,7 +33,7 @@ async def read_copy(client: Client, topic: str, server: str, start: int) -> LogP
     await jetstream.delete_consumer(topic, reader.name)
     numbers = [message.metadata.sequence.consumer for message in received]
     if numbers != list(range(1, len(received) + 1)) or not _is_on(after, server):
-        raise OSError("the reading of its copy was interrupted")
+        raise OSError("the reading of its replica was interrupted")
     has_all_sent = after.delivered is not None and after.delivered.consumer_seq == len(received)
     is_last = len(received) >= pending or (has_all_sent and not after.num_pending)
     return LogPage(list(map(message_in, received)), is_last)

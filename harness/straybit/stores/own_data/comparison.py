@@ -126,7 +126,7 @@ class Comparison:
         why_unread = next((f"{node}: {error}" for node, error in problems.items()), "")
         errors = {node: error for node, error in after.errors.items() if node in before.parts}
         if len(parts) < len(old) and not (is_gone or errors):
-            why_unread = why_unread or "no node showed a copy"
+            why_unread = why_unread or "no node showed a replica"
         if self._size_after is None and new:
             self._size_after = sum(_largest_size(one) or 0 for one in new.values())
         return DatasetChange(

@@ -88,7 +88,7 @@ class DatasetReader(Connection):
 
     @abstractmethod
     def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
-        """Read the node's own copy. This changes nothing, and consumes no message.
+        """Read the node's own replica. This changes nothing, and consumes no message.
 
         Raises MissingDatasetError, ServerError if the node cannot serve it, and OSError.
         """

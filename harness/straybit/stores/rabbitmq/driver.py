@@ -60,9 +60,9 @@ class RabbitSettings(StoreSettings, frozen=True, kw_only=True):
     default_port = 5672
     login_names = ("user", "password", "vhost")
     durability: ClassVar[Mapping[str, str]] = {
-        "queue_type": "or quorum, or classic, which has one copy",
+        "queue_type": "or quorum, or classic, which is on one node",
         "persistent": "or true, or false, with which a restart empties a classic queue",
-        "replicas": "or the number of copies of a quorum queue",
+        "replicas": "or the number of nodes of a quorum queue",
     }
     followers = ("queue_type", "persistent", "replicas")
 

@@ -102,7 +102,7 @@ def test_a_read_without_an_answer_says_nothing_about_a_key():
 def test_a_stale_read_of_a_new_key_counts_if_the_same_clients_made_it(
     reads_own_copies, verdict, reason
 ):
-    """A read of a node's own copy is not what an application would get."""
+    """A read of a node's own replica is not what an application would get."""
     usual = {"origin": Origin.WORKLOAD}
     stale = [
         {"request": Put("new", "value"), **usual},

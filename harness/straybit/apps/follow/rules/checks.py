@@ -112,7 +112,7 @@ def unread_copy(case: FlipCase) -> Reasons:
         read_places = {read.place and read.place.key for read in reads}
         is_refused = _is_refused_by_database(write.message, case.flip.run.messages)
         if copies > len(read_places) and not is_refused:
-            yield f"{write.message.identity} also stored a copy that it does not read"
+            yield f"{write.message.identity} also stored it in a place that it does not read"
 
 
 def other_reader(case: FlipCase) -> Reasons:

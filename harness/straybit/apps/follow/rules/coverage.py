@@ -59,4 +59,4 @@ def too_few_flips(case: FlipCase) -> Reasons:
 
     copies = case.flip.finder.place.copies
     if copies > MAX_PLACES_PER_HOP:
-        yield f"only {MAX_PLACES_PER_HOP} of {copies} copies were tried"
+        yield f"only {MAX_PLACES_PER_HOP} of {copies} places were tried"

@@ -80,7 +80,7 @@ def describe_bypassed(topic: TopicFindings) -> Iterator[str]:
     """Yield a line for each node whose copy of a flipped message may not have been read."""
     for node, keys in topic.bypassed.items():
         yield (
-            f"the copy of {node} was not checked: other nodes delivered "
+            f"the replica on {node} was not checked: other nodes delivered "
             f"{count_of(len(keys), 'message')} that the flip may have changed there. "
             "Run the test again"
         )
@@ -92,10 +92,10 @@ def describe_intact(topic: TopicFindings) -> str:
         return "no data was checked: nothing was read back"
     line = f"{count_of(count, 'acknowledged message')} reached a consumer"
     if topic.layout.is_queue:
-        return f"{line}; a queue does not show the copy of each node"
+        return f"{line}; a queue does not show the replica on each node"
     line += f", and {'is' if count == 1 else 'are'} in {_describe_copies(topic, topic.copies)}"
     if not topic.layout.reads_own_copies:
-        line += "; the client does not say whose copy it reads"
+        line += "; the client does not say whose replica it reads"
     return line
 
 
@@ -106,7 +106,7 @@ def _share(topic: TopicFindings, keys: Collection[str]) -> str:
 def _describe_copies(topic: TopicFindings, nodes: Collection[str]) -> str:
     if not topic.layout.reads_own_copies:
         return "the log"
-    return f"the {'copy' if len(nodes) == 1 else 'copies'} of {', '.join(nodes)}"
+    return f"the {'replica' if len(nodes) == 1 else 'replicas'} on {', '.join(nodes)}"
 
 
 def _witness(topic: TopicFindings, operation: Operation) -> str:

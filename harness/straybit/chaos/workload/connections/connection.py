@@ -17,7 +17,7 @@ class Kind(StrEnum):
     ADD = "write"
     """Store a value under a new key."""
     SCAN = "read"
-    """Show every key in the node's own copy. An application may be shown something else."""
+    """Show every key in the node's own replica. An application may be shown something else."""
     GET_MANY = "batch read"
     GET = "GET"
     PUT = "PUT"

@@ -23,7 +23,7 @@ class CountedValues(dict[str, bytes]):
 class RelayedValues(dict[str, bytes]):
     """The result of a read through a node that is not meant to have a copy, and has asked others.
 
-    A node that should have a copy never returns this: its read fails instead.
+    A node that should have a replica never returns this: its read fails instead.
     """
 
 

@@ -126,7 +126,7 @@ class Store:
     """Returns a connection to a node that sends the checksum of a name, if there is a choice."""
     topics: Topics = field(default_factory=Topics)
     reads_own_logs: bool = False
-    """Whether a read of a topic's log shows the node's own copy."""
+    """Whether a read of a topic's log shows the node's own replica."""
     quota: Quota = field(default_factory=Quota)
     room: Room = field(default_factory=Room)
     """Every write takes its part of this before it is sent."""

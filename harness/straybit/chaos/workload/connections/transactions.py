@@ -41,4 +41,4 @@ class Transactor(Connection):
 
     @abstractmethod
     def read_lists(self, names: Sequence[str]) -> Committed:
-        """Read many lists from the node's own copy. Each has only committed values."""
+        """Read many lists from the node's own replica. Each has only committed values."""

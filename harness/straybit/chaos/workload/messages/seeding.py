@@ -78,7 +78,7 @@ def _find_copies(topic: Topic) -> list[str]:
     readings = [LogReading(node, TrialStage.BASELINE) for node in layout.readers]
     errors = topic.read_each(readings)
     keepers = [one for one in readings if not isinstance(errors.get(one.node), NoCopyError)]
-    problems = [] if keepers else ["no node has a copy of the topic"]
+    problems = [] if keepers else ["no node has a replica of the topic"]
     for reading in keepers:
         if error := errors.get(reading.node):
             problems.append(f"{reading.node} cannot be read: {describe_error(error)}")

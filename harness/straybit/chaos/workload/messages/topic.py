@@ -207,7 +207,7 @@ class Topic(UniqueValues):
             nonlocal empty_pages
             start = dict(reading.offsets)
             if (page := LogReader.of(connection).read_log(self.name, start)) is None:
-                raise NoCopyError("it has no copy of the topic")
+                raise NoCopyError("it has no replica of the topic")
             for partition, offset in filter(None, (one.position for one in page.messages)):
                 reading.offsets[partition] = max(reading.offsets.get(partition, 0), offset + 1)
             empty_pages = empty_pages + 1 if reading.offsets == start else 0

@@ -27,7 +27,7 @@ class BackupWitness:
         return lags_s
 
     def find_missing(self) -> set[str]:
-        """Return the keys that no node shows, or that one lacks although it should have a copy."""
+        """Return the keys that no node shows, or that one lacks although it should have them."""
         holdings = self._keys.read_everywhere(TrialStage.INTERLUDE)
         owed = find_owed(self._keys.so_far(), holdings)
         by_node = [set(reading.missing) for reading in holdings.values()]

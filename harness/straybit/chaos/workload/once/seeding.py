@@ -63,7 +63,7 @@ def _describe_lag(log: StoreLog, holdings: Mapping[str, Reading], waited_s: floa
 def _why_unready(keys: UniqueKeys, holdings: Mapping[str, Reading]) -> str:
     for node, reading in holdings.items():
         if reading.error and node in keys.path.required:
-            return f"{node} should have a copy, but cannot be read: {reading.error}"
+            return f"{node} should have a replica, but cannot be read: {reading.error}"
     return why_unseen(keys.so_far(), holdings)
 
 

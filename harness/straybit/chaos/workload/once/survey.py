@@ -112,7 +112,7 @@ class Survey:
         path = self._path
         for node, reading in self._holdings.items():
             if len(reading.missing) == len(self._keys.acknowledged):
-                problem = f"{node} should have a copy, but shows none of straybit's writes"
+                problem = f"{node} should have a replica, but shows none of straybit's writes"
                 raise TargetError(
                     self._store.explain(path, problem, advice=_why_no_copy(told, node))
                 )

@@ -125,7 +125,9 @@ class RowMirror:
                 new.compressed[number] = zlib.compress(data, level=1)
             bytes_left -= len(new.compressed[number])
             if bytes_left < 0:
-                raise self._too_much(f"its copy needs over {MAX_MIRROR_BYTES >> 20} MB", scan.name)
+                raise self._too_much(
+                    f"a mirror of it needs over {MAX_MIRROR_BYTES >> 20} MB", scan.name
+                )
         return new
 
     def _compare(self, name: str, old: _Copy, new: _Copy) -> list[RowChange]:

@@ -46,7 +46,7 @@ _PURPOSES = {
         "that waits for replicas or for the disk, and not for the client's default, so must this."
     ),
     "read": (
-        "Prints all these ids, from the node's own copy. If it asks a leader instead, the tests "
+        "Prints all these ids, from the node's own replica. If it asks a leader instead, the tests "
         "cannot see damage on other nodes."
     ),
     "put": (

@@ -207,7 +207,7 @@ NEXT_IMAGE = """
 """
 WITH_USERS_READ = """\
 # The node has restarted. If `read` asks a leader, make this node the leader here,
-        # with cluster.exec. Otherwise, a pass says nothing about its copy.
+        # with cluster.exec. Otherwise, a pass says nothing about its replica.
         {rest}"""
 MESSAGE_TEST = """
 def test_a_flipped_bit_does_no_harm{suffix}(cluster):

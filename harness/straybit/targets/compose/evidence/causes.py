@@ -77,7 +77,7 @@ class StoreCase:
 
     def _explain_refusal(self) -> Iterator[str]:
         yield CauseLine(
-            f"{self.store.name} has rightly refused the damaged data, and has no other copy of it.",
+            f"{self.store.name} has rightly refused the damaged data, and no other node has it.",
             self.where,
         )
         yield RemedyLine("only a backup helps. Take one regularly, and test it with `backups`.")

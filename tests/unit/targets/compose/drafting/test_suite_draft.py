@@ -473,7 +473,7 @@ def test_the_risks_come_worst_first():
         "in db, the table w is unlogged (also x, y, and more).",
         "in db, `synchronous_commit` is off for the table orders.",
         "`fsync` is off on a, b.",
-        "in db, the table alone has only one copy.",
+        "in db, the table alone is on only one node.",
     ]
 
 
