@@ -53,7 +53,7 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
             "--control",
             "is_control",
             is_flag=True,
-            help="With a compose file: go through every step, but change no bit.",
+            help="With a compose file: run as usual, but change no bit.",
         ),
     )
     @wraps(check_command)

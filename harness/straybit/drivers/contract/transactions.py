@@ -24,7 +24,7 @@ def a_transaction_appends_and_reads_in_order(run: Run) -> None:
 
     result = run.connect().transact(steps, LEVEL)
 
-    assert_equal(result.lists, [[1], [], [1, 20]], "each read must show the steps before it")
+    assert_equal(result.lists, [[1], [], [1, 20]], "each read must show the appends before it")
     assert not result.is_from_replica, "the leader is no replica"
     stored = run.server.lists(run.leader(), run.name)
     assert_equal(stored, {first: [1, 20], second: [3]}, "a commit must store each append")
