@@ -67,10 +67,15 @@ def describe_run(tests: Iterable[SuiteTest]) -> str:
 
 
 def describe_cell(column: str, runs: Sequence[Run]) -> str:
-    results = dict.fromkeys(
-        describe_run(test for test in run if column_of(test) == column) for run in runs
-    )
-    return ("varies: " if len(results) > 1 else "") + ", or ".join(results)
+    """The latest run comes last. A test that it no longer has is left out of the others."""
+    ids = [test.id for test in runs[-1] if column_of(test) == column]
+    results = dict.fromkeys(describe_run(test for test in run if test.id in ids) for run in runs)
+    if len(results) > 1:
+        return "varies: " + ", or ".join(results)
+
+    (result,) = results
+    verdicts = {(test.id, describe_run([test])) for run in runs for test in run if test.id in ids}
+    return f"{result}; a test varies" if len(verdicts) > len(ids) else result
 
 
 def format_row(cells: Iterable[str]) -> str:

@@ -17,24 +17,32 @@ def table(monkeypatch):
     return importlib.import_module("table")
 
 
-def reboot(status, *risks):
+def reboot(status, *risks, name="is_fine"):
     finding = Finding(sentence="", risks=risks) if risks else None
     results = (PytestResult(status=status, finding=finding),)
-    return SuiteTest(id="test_chaos.py::test_a_reboot_is_fine", status=status, results=results)
+    return SuiteTest(id=f"test_chaos.py::test_a_reboot_{name}", status=status, results=results)
 
 
 @pytest.mark.parametrize(
     ("runs", "cell"),
     [
         ([[reboot("passed")], [reboot("passed")]], "passed"),
-        ([[reboot("passed"), reboot("failed", "lost writes")]], "**lost writes**"),
-        ([[reboot("passed"), reboot("error")]], "no verdict"),
+        ([[reboot("passed"), reboot("failed", "lost writes", name="b")]], "**lost writes**"),
+        ([[reboot("passed"), reboot("error", name="b")]], "no verdict"),
         ([[reboot("failed", "crash")], [reboot("passed")]], "varies: **crash**, or passed"),
         ([[reboot("skipped")]], "-"),
+        ([[reboot("passed"), reboot("error", name="b")], [reboot("passed")]], "passed"),
+        (
+            [
+                [reboot("failed", "crash"), reboot("passed", name="b")],
+                [reboot("failed", "crash"), reboot("failed", "crash", name="b")],
+            ],
+            "**crash**; a test varies",
+        ),
     ],
 )
 def test_a_cell_has_the_worst_test_of_each_run(table, runs, cell):
-    """A skipped test is no pass."""
+    """A skipped test is no pass, and one that always fails hides no other that varies."""
     assert table.describe_cell(REBOOT, runs) == cell
 
 
