@@ -3,6 +3,8 @@
 import pytest
 import servers
 
+from straybit.stores.catalog import facts_for
+
 pytestmark = pytest.mark.fetched
 
 
@@ -22,3 +24,14 @@ def test_a_watch_samples_and_counts(driven):
     (change,) = compare().values()
     assert (change.size, change.sampled, change.was_written) == (6000, 5000, False)
     assert (change.changed, change.missing, change.shrunk_by) == (1, 1, 2)
+
+
+def test_a_table_of_myisam_is_fragile_and_has_a_remedy(driven):
+    """MediaWiki keeps its search index in one, and a power failure can leave that unreadable."""
+    store = driven(servers.mariadb(), kind="mariadb")
+    for engine in ("InnoDB", "MyISAM"):
+        store.probe.ask(f"CREATE TABLE shop.{engine} (id int PRIMARY KEY) ENGINE={engine}")
+
+    flaws = {table.name: table.fragility for table in store.probe.surveyor().datasets()}
+    assert not flaws["shop.InnoDB"]
+    assert "InnoDB" in facts_for("mariadb").dataset_remedies[flaws["shop.MyISAM"]]

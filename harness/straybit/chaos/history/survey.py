@@ -31,6 +31,8 @@ class Dataset(msgspec.Struct, frozen=True, omit_defaults=True):
     """Its own settings for durability."""
     path: tuple[str, ...] = ()
     """The parts of a `name` that has several, such as a database and a table."""
+    fragility: str = ""
+    """Why a crash can damage it, in the same form as `volatility`."""
 
     def __str__(self) -> str:
         return f"the {self.kind} {self.name}"

@@ -20,6 +20,7 @@ from straybit.chaos.errors import (
     TrialFailed,
     UnknownCheckError,
 )
+from straybit.chaos.history.problems import sentences
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.trial.failures import fail, require_valid, void
 from straybit.chaos.trial.wording import describe_unexpected
@@ -100,12 +101,13 @@ def check_recovered(
     """Check that probes have seen the system recover in time, with all its data."""
     history = findings.history
     if findings.has_lost_writes:
-        own = OwnDataFindings(history).harm
+        own = OwnDataFindings(history)
         through = WriteOnceFindings(history).harm_through_application
         lines = [
             findings.data_problems[0],
             *through,
-            *own,
+            *own.harm,
+            *sentences(own.unread),
             *history.effects,
             findings.recovery.problems[0],
         ]

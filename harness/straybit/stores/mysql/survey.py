@@ -69,9 +69,15 @@ class MysqlSurveyor(ReplicaSurveyor):
     def datasets(self) -> Iterator[Dataset]:
         """See Surveyor. A user sees only the tables on which it has some right."""
         for table in self.records(_TABLES):
-            volatility = "is in memory" if table["kind"] == "MEMORY" else ""
-            path, settings = (table["db"], table["name"]), {"engine": table["kind"]}
-            yield Dataset("table", ".".join(path), volatility, settings=settings, path=path)
+            engine, path = table["kind"], (table["db"], table["name"])
+            yield Dataset(
+                "table",
+                ".".join(path),
+                volatility="is in memory" if engine == "MEMORY" else "",
+                fragility="uses MyISAM, which a crash can damage" if engine == "MyISAM" else "",
+                settings={"engine": engine},
+                path=path,
+            )
 
 
 def _about_source(link: _Record, name: str) -> str:

@@ -9,6 +9,7 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.own_data import judge_own_data
 from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.errors import TrialFailed
 from straybit.chaos.history.operations import StoreLayout
 from straybit.chaos.history.own_data import (
     ApplicationActivity,
@@ -19,9 +20,11 @@ from straybit.chaos.history.own_data import (
     Wipe,
 )
 from straybit.chaos.history.records import Diagnosis, MachineLoad
-from straybit.chaos.history.survey import Dataset
+from straybit.chaos.history.survey import Dataset, StoreSurvey
+from straybit.chaos.trial.outcome_expectations import check_recovered
 from straybit.lost_time import LostTime
 from straybit.outcome import Outcome
+from straybit.targets.compose.evidence.own_data_advice import OwnDataAdvice
 
 from ..histories import REVERTED, outage_history, outage_period, probe
 
@@ -63,6 +66,27 @@ def test_an_unreadable_table_is_blamed_on_its_store():
     change = DatasetChange(dataset=Dataset("table", "orders"), errors={"a": "invalid page"})
     findings = TrialFindings(findings_with(change).history)
     assert stores_behind(findings, [Risk.NO_RECOVERY]) == ["db"]
+
+
+def test_a_failure_names_an_unreadable_table_beside_lost_rows():
+    """Otherwise, it would not say why the store has not recovered."""
+    loss = DatasetChange(dataset=Dataset("table", "notes"), corrupt=1, sampled=1)
+    unreadable = DatasetChange(dataset=Dataset("table", "search"), errors={"a": "it has crashed"})
+    findings = TrialFindings(findings_with(loss, unreadable).history)
+    with pytest.raises(TrialFailed, match="table search cannot be read on a: it has crashed"):
+        check_recovered(findings, 10.0, system=None)
+
+
+@pytest.mark.parametrize(("kind", "is_cause"), [("Reboot", True), ("Restart", False)])
+def test_only_a_crash_explains_a_fragile_table(kind, is_cause):
+    """A clean stop must not damage it."""
+    table = Dataset("table", "search", fragility="has no log")
+    history = findings_with(DatasetChange(dataset=table, errors={"a": "it has crashed"})).history
+    history.faults = [outage_period(kind=kind)]
+    history.probes = [probe(0.0, 0.5)]
+    survey = StoreSurvey(name="db", nodes={})
+    advice = OwnDataAdvice(TrialFindings(history), survey, [Risk.NO_RECOVERY])
+    assert advice.explains(Risk.NO_RECOVERY) == is_cause
 
 
 STARTED = ApplicationActivity(started=("web",))

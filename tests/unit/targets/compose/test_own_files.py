@@ -13,6 +13,7 @@ from straybit.targets.compose.own_data.census import LAYER, Census, Storage
 from straybit.targets.compose.own_data.fates import Aftermath, FileHistory
 from straybit.targets.compose.own_data.mentions import FileNames
 from straybit.targets.compose.own_data.statements import StatementLog
+from straybit.targets.compose.writes.way import find_new_folders
 from straybit_faults.disk.census_agent import CensusAgent, parse_mounts
 from straybit_faults.disk.census_protocol import FileStatus, InspectPaths, ListFiles
 from straybit_faults.traffic import TrafficEvent
@@ -188,3 +189,11 @@ def test_a_collation_of_the_application_is_no_damage():
     image[4096:8192] = bytes(4096)
     after = read_database(image, is_exempt=lambda _: False, like=contents)
     assert after.damage
+
+
+def test_the_folder_that_got_most_files_of_the_writes_comes_first():
+    """One that got a file for fewer than half of them is left out."""
+    counts = {"/data/archive": 3, "/data/cache": 1, "/data/uploads": 4}
+    files = {f"{folder}/note-{n}": NEW for folder, count in counts.items() for n in range(count)}
+    folders = find_new_folders("web", census({}), census(files), writes=4)
+    assert [folder.path for folder in folders] == ["/data/uploads", "/data/archive"]

@@ -24,6 +24,7 @@ from straybit.targets.compose.description.mounts import (
 )
 
 _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
+_CRASHES = frozenset({"Kill", "PowerLoss", "Reboot"})
 
 
 class OwnDataAdvice:
@@ -45,6 +46,8 @@ class OwnDataAdvice:
         has_peers = self._survey is not None and len(self._survey.nodes) > 1
         if harm.dataset.copies == 1 and has_peers and kinds & _LOSSES_OF_A_NODE:
             return SINGLE_COPY
+        if harm.dataset.fragility and kinds & _CRASHES:
+            return harm.dataset.fragility
         return harm.dataset.volatility if harm.risk is Risk.LOST_OLD_DATA else ""
 
     def explains(self, risk: Risk) -> bool:

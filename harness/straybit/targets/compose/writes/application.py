@@ -182,8 +182,9 @@ class ApplicationWrites:
             yield "If the fault has ended a session, let `write` and `read` log in each time."
         elif not (ledger.lost or ledger.unverified):
             yield CauseLine(
-                "These writes are not lost. Some queues deliver a job of a dead worker again only "
-                "after a timeout, such as Celery's `visibility_timeout` of an hour. Shorten that.",
+                "These writes are not lost. If a worker has taken a job and not finished it, many "
+                "queues deliver it again only after a timeout, often an hour. Shorten that; "
+                "in Celery, it is `visibility_timeout`.",
                 label="",
             )
         elif diagnosis := self._collect_evidence(ledger, history).diagnose():
