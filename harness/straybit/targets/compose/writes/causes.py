@@ -13,7 +13,9 @@ from straybit_faults.disk.private.protocol import FileLoss
 
 _SYNC = (
     "call fsync on the file, and then on its folder, before you answer. "
-    "If the code is not yours, look for a setting that does that."
+    "If the code is not yours and has no setting for that, run `chattr -R +S` on the folder, "
+    "on its host. That makes each write there wait for the disk. "
+    "straybit's copy lacks that attribute, so then accept the risk in the test."
 )
 _REPLACE = "write a new file, call fsync on it, rename it, and call fsync on the folder."
 _ACKNOWLEDGE_LATE = (
@@ -133,7 +135,8 @@ class LostWrites:
             if (row := self._row) and row.store == queue and queue not in self.harmed_stores:
                 return Diagnosis(
                     f"the row is in {row}, but its job is neither done nor waiting. "
-                    f"So the outage of {queue} came between the two, or {worker} gave up.",
+                    f"So the outage of {queue} came before the job was queued, "
+                    f"or {worker} gave up.",
                     "queue the job in the transaction of its row, and retry it after an error.",
                 )
             cause = f"the jobs were waiting in {queue} for {worker}, and {queue} did not keep them."
