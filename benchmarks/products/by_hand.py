@@ -139,7 +139,13 @@ def apply_fault(product: Product, disk: Disk, options: argparse.Namespace) -> li
     """Return the writes from around its time."""
     if options.service:
         return interrupt(product, options.fault, options.service)
-    return fail_power(product, disk) if options.fault == "power" else down_and_up(product)
+    if options.fault == "down-and-up":
+        return down_and_up(product)
+    writes = fail_power(product, disk)
+    for _ in range(options.times - 1):
+        product.wait_until_shown(product.old_writes[0])
+        writes += fail_power(product, disk)
+    return writes
 
 
 def show_state(product: Product, when: str) -> None:
@@ -182,6 +188,7 @@ def main() -> None:
     parser.add_argument("product", choices=PRODUCTS)
     parser.add_argument("fault", choices=["power", "down-and-up", "kill", "stop"])
     parser.add_argument("--service", help="the one to kill or to stop")
+    parser.add_argument("--times", type=int, default=1, help="how often the power fails")
     options = parser.parse_args()
     if (options.fault in ("kill", "stop")) != bool(options.service):
         parser.error("--service goes with `kill` and `stop`")

@@ -26,3 +26,9 @@ commands:
     visitor/job: |
       curl -b cookies 'localhost/api.php?format=json&action=query&list=recentchanges&rctype=categorize&rcprop=comment&rclimit=max'
     visitor/upload: curl "$$WRITTEN"
+state:
+  database: |
+    mariadb -uwiki -ponly-for-this-test wiki -N 2>&1 <<END || true
+    select concat(count(*), ' jobs that a runner has claimed') from job where job_token != '';
+    select concat(count(si_text), ' rows in the search index') from searchindex;
+    END
