@@ -146,7 +146,8 @@ def test_unread_files_are_a_gap_unless_their_service_is_down(problems):
     history.own_data = (OwnDataCheck(store="web", item="file", service="web", files=files),)
     check = record_data(history, zero=0)
     sentence = "straybit could not check the files of web (they cannot be listed)"
-    assert (sentence in check.own_doubts) == bool(problems)
+    note = f"in a trial that did not fully recover, {sentence}"
+    assert (note in check.own_doubts) == bool(problems)
     assert (sentence in check.own_unread) != bool(problems)
 
 

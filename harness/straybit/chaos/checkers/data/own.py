@@ -133,7 +133,8 @@ class OwnDataFindings(DataFindings):
         is_empty = has_read_stores and lacks_data(checks) and not self.proven
         unread = list(self._describe_unread())
         if self.history.probes and self.history.probes[-1].problems:  # the result says that
-            doubts, unread = [*doubts, *unread], []
+            doubts += [f"in a trial that did not fully recover, {line}" for line in unread]
+            unread = []
         return msgspec.structs.replace(
             check,
             own_amounts=amounts,

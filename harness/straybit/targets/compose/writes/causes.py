@@ -13,9 +13,9 @@ from straybit_faults.disk.private.protocol import FileLoss
 
 _SYNC = (
     "call fsync on the file, and then on its folder, before you answer. "
-    "If the code is not yours and has no setting for that, run `chattr -R +S` on the folder, "
-    "on its host. That makes each write there wait for the disk. "
-    "straybit's copy lacks that attribute, so then accept the risk in the test."
+    "If the code is not yours and has no setting for that, run `chattr -R +S` on the host, "
+    "on the folder that has all such files. Then each write there waits for the disk. "
+    "The test cannot see that attribute, so give it the `cluster.accept_risk` from its failure."
 )
 _REPLACE = "write a new file, call fsync on it, rename it, and call fsync on the folder."
 _ACKNOWLEDGE_LATE = (
