@@ -85,9 +85,11 @@ def check_recoveries(history: TrialHistory) -> list[RecoveryBounds]:
     last = _last_recovery(history)
     if history.is_repair or last.since is None or last.at_most_s is None:
         return [last]
+    # The last recovery counts from later than the revert if a fault has `uncounted_s`.
+    block_ended = last.since if history.reverted is None else min(last.since, history.reverted)
     recoveries = []
     for period in sorted(history.periods, key=attrgetter("began")):
-        if period.is_disruptive and period.ended is not None and period.ended < last.since:
+        if period.is_disruptive and period.ended is not None and period.ended < block_ended:
             bounds = _recovery_since(history, period.ended, last)
             recoveries.append(_with_fault(bounds, period))
     return [*recoveries, last]

@@ -140,6 +140,12 @@ class TestRecovery:
         start = RecoveryStart(began=REVERTED, ended=REVERTED + 4)
         assert check_recovery(outage_history(recovery=start, probes=[probe(4, 5)])).is_late(3)
 
+    def test_the_restart_after_a_restore_does_not_count(self):
+        """The fault ended with the block, and the recovery counts from 20 s later."""
+        start = RecoveryStart(began=REVERTED + 20, ended=REVERTED + 24)
+        bounds = check_recovery(outage_history(recovery=start, probes=[probe(24, 25)]))
+        assert (bounds.at_least_s, bounds.at_most_s) == (4, 5)
+
     def test_a_relapse_restarts_no_clock(self):
         """The good probes before it do not count."""
         history = outage_history(probes=[probe(0, 1), *recovery_after(8)])
