@@ -24,6 +24,10 @@ POWER = "test_a_power_failure_loses_nothing"
 STORM = "test_a_storm_does_no_harm"
 WRITE = "test_a_changed_write_is_not_stored"
 
+# On a copy of an application with callers, these take the place of POWER and DOWN.
+REBOOT = "test_a_reboot_after_a_power_failure_loses_nothing"
+WHOLE_DOWN = "test_the_application_survives_down_and_up"
+
 
 def write_certificates(folder):
     import trustme  # `make test` imports this module, and does not install that

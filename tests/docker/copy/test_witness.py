@@ -11,7 +11,7 @@ from tempfile import TemporaryFile
 
 import pg8000.native
 import pytest
-from drafting import KILL, POWER
+from drafting import KILL, REBOOT, WHOLE_DOWN
 from outside import WHO, docker, eventually, host_address, leftovers, mock_host
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
@@ -127,7 +127,7 @@ def state_of(project, ids, connection):
 
 
 def test_init_and_a_whole_suite_change_nothing(project):
-    """No test is skipped, and the copy has the rows."""
+    """No test is skipped, and the copy has the rows. Only Redis loses writes."""
     with witnessed(project):
         assert "app called mail.example" in project.init()
         drafted = project.description.read_text() + project.tests.read_text()
@@ -136,7 +136,11 @@ def test_init_and_a_whole_suite_change_nothing(project):
         output = project.run("pytest chaos-tests", exit_codes=[1])
     assert f"PASSED {TESTS}::{KILL}_in_db" in output
     assert f"FAILED {TESTS}::{KILL}_in_sessions" in output
-    assert f"PASSED {TESTS}::{POWER}" in output
+    assert f"FAILED {TESTS}::{REBOOT}" in output
+    assert f"FAILED {TESTS}::{WHOLE_DOWN}" in output
+    assert "Likely cause: sessions keeps its data in /data, which is in no volume." in output
+    assert "writes that sessions had acknowledged" in output
+    assert "writes that db had acknowledged" not in output
     assert "compared 100 rows" in output
     assert "sessions: the copy lacks your database db0, which was not on disk" in output
     assert not {"skipped", "error", "errors"} & set(

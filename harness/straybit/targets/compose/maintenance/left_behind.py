@@ -37,12 +37,15 @@ def find_left_behind(
 
 
 def find_in_own_layer(
-    services: ComposeServices, name: str, details: ContainerDetails
+    services: ComposeServices, name: str, details: ContainerDetails, *, save_point: str = ""
 ) -> list[DataFolder]:
-    """Return the data folders of a container that are in no mount. Raises BackendError."""
+    """Return the data folders of a container that are in no mount. Raises BackendError.
+
+    One that still runs may have no file yet. For its `save_point`, see `DrivenStore.save_points`.
+    """
     engine, store = services.application.engine, services.known_store(name)
     if store is not None:
-        return find_unmounted(engine, details, store)
+        return find_unmounted(engine, details, store, save_point=save_point)
     file = find_in_layer(engine, details.id, KEY_OR_VALUE_PATTERN, skip=mounts_of(details))
     folder = str(PurePosixPath(file).parent)
     return [DataFolder(folder, folder)] if file else []

@@ -51,8 +51,10 @@ class WholeDownAndUp(ApplicationChange):
         services = self._services
         with self._explaining():
             self._holders = {name: services.details[name] for name in self._host.holders()}
+            save_points = self._host.save_points()
             for name, details in self._holders.items():
-                self._in_layers[name] = find_in_own_layer(services, name, details)
+                point = save_points.get(name, "")
+                self._in_layers[name] = find_in_own_layer(services, name, details, save_point=point)
             with self._compose.stopping(services.names):
                 self._compose.down()
             self._stops = [
