@@ -74,8 +74,7 @@ class HubConnection(ProxyServer):
         call = HubCall(next(self._ids), sidecar, method, arguments)
         replies = self._waiting[call.id] = SimpleQueue()
         try:
-            if self.failure:
-                raise ProxySilentError(self.failure)
+            self.require_working()
             assert self._client.stdin is not None
             with self._write_lock, suppress(OSError, ValueError):  # `_read` will report the exit
                 write_frame(self._client.stdin, call)
@@ -84,11 +83,15 @@ class HubConnection(ProxyServer):
             raise ProxySilentError(f"the proxy did not answer within {timeout_s:g} s") from None
         finally:
             del self._waiting[call.id]
-        if reply.error and self.failure:
-            raise ProxySilentError(self.failure)
         if reply.error:
+            self.require_working()
             raise ProxyError(f"the proxy failed: {reply.error}")
         return reply.result
+
+    def require_working(self) -> None:
+        """Raise ProxySilentError if no more calls are possible."""
+        if self.failure:
+            raise ProxySilentError(self.failure)
 
     def fail(self, reason: str) -> None:
         """Make all calls fail, including those that are waiting. The first reason is kept."""

@@ -143,10 +143,11 @@ class Reconnection:
 
     def end(self) -> None:
         """Detach, and make sure that the application works as before."""
+        if not self._was_running:
+            self._attachment.close()
+            return
         closing = self._attachment.proxied()
         self._attachment.close()
-        if not self._was_running:
-            return
         without_store = self._services.fragile.union(map(service_of, self._services.stalled))
         self._services.restarts.restart_services(
             (self._fragile & _callers(closing)) | without_store,

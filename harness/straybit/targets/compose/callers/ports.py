@@ -17,7 +17,10 @@ POLL_S = 0.3
 
 
 def listening_ports(services: ComposeServices, container: str) -> set[int]:
-    """Return those in a container's network; none before its proxy is back. Raises TargetError."""
+    """Return those in a container's network; none before its proxy is back.
+
+    Raises TargetError and ProxyError.
+    """
     attachment = services.proxies
     if not isinstance(attachment, Attachment):
         raise TargetError(
@@ -28,7 +31,9 @@ def listening_ports(services: ComposeServices, container: str) -> set[int]:
     name = container if owner == service_of(container) else owner
     id = services.id_of(name) if name in services else ""
     own = (sidecar for sidecar in attachment.sidecars if sidecar.container_id == id)
-    return {port for sidecar in own for port in attachment.sidecars.listening(sidecar)}
+    ports = {port for sidecar in own for port in attachment.sidecars.listening(sidecar)}
+    attachment.sidecars.hub.require_working()  # otherwise the service would get the blame
+    return ports
 
 
 def await_servers(services: ComposeServices, timeout_s: float) -> None:
