@@ -2,6 +2,10 @@
 
 All of them begin at the same ticks, so that they conflict even at a low rate.
 While a node takes no writes, only one of its clients keeps trying, and reads in between.
+
+The client of a proxy rests once that has led it to a replica, for as long as a fault lasts.
+Otherwise it could take each of a balancer's turns that go to the replica. The usual writes would
+then all meet the leader, and `expect_available` would pass.
 """
 
 from __future__ import annotations
@@ -44,6 +48,8 @@ class TransactionClients:
         self._dice = dice
         self._accepting: set[str] = set()
         self._reads_left: dict[str, int] = {}
+        self._misled_by: set[str] = set()
+        """The proxies that have led a write to a replica."""
 
     def start(
         self,
@@ -60,6 +66,9 @@ class TransactionClients:
         def take_turn(node: str, number: int, dice: random.Random) -> float:
             if number >= self._count_clients(node) or conditions.must_wait() or not may_run():
                 return IDLE_S
+            if node in self._misled_by and conditions.has_fault():
+                return IDLE_S
+            self._misled_by.discard(node)
             self._send(node, dice)
             if node not in self._accepting:
                 return IDLE_S
@@ -88,6 +97,8 @@ class TransactionClients:
             self._accepting.discard(node)
             if isinstance(error, ReadOnlyError):
                 self._reads_left[node] = REPLICA_READS + 1
+                if node not in self._store.nodes:
+                    self._misled_by.add(node)
             elif isinstance(error, TimeoutError) or not isinstance(error, RefusedError):
                 series.retire(steps)
         else:
