@@ -77,10 +77,11 @@ def test_in_place_only_checks_that_read_are_drafted(project):
 
     output = expect_verdicts(project, {KILL: "passed", ROLL: "passed"})
     assert project.run("docker compose exec db redis-cli get visits") == "1\n"
-    reports = [
+    summary, page = (
         (project.folder / "report" / name).read_text() for name in ("summary.md", "report.html")
-    ]
-    for text in (output, *reports):
+    )
+    for text in (output, summary, page):
         gaps = text.partition("Not tested")[2]
         assert gaps.count("counter with db: nothing shows") == 1
-        assert "No test of a partition for db" in gaps
+        # A single server can never have a partition, so only the page mentions that.
+        assert ("No test of a partition for db" in gaps) == (text is page)
