@@ -81,7 +81,7 @@ def test_in_place_only_checks_that_read_are_drafted(project):
         (project.folder / "report" / name).read_text() for name in ("summary.md", "report.html")
     )
     for text in (output, summary, page):
-        gaps = text.partition("Not tested")[2]
+        gaps = text.rpartition("Not tested")[2]
         assert gaps.count("counter with db: nothing shows") == 1
         # A single server can never have a partition, so only the page mentions that.
         assert ("No test of a partition for db" in gaps) == (text is page)
