@@ -138,7 +138,7 @@ def test_init_and_a_whole_suite_change_nothing(project):
     assert f"FAILED {TESTS}::{KILL}_in_sessions" in output
     assert f"FAILED {TESTS}::{REBOOT}" in output
     assert f"FAILED {TESTS}::{WHOLE_DOWN}" in output
-    assert "Likely cause: sessions keeps its data in /data, which is in no volume." in output
+    assert "sessions keeps its data in /data, which is in no volume." in output
     assert "writes that sessions had acknowledged" in output
     assert "writes that db had acknowledged" not in output
     assert "compared 100 rows" in output
