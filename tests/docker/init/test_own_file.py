@@ -68,7 +68,7 @@ def test_only_the_drafted_test_skips_itself_without_permission(project):
 
     output = project.run("pytest chaos-tests -k rot", exit_codes=[1])
     assert "1 skipped, 4 deselected, 1 error" in output
-    skip = next(line for line in output.splitlines() if line.startswith("SKIPPED"))
+    skip = next(line for line in output.splitlines() if "reaches_no_client was skipped" in line)
     assert "`may_restore: [db]`" in skip
     output = project.run("pytest chaos-tests -k bit_rot --straybit-forbid-skip", exit_codes=[1])
     assert "1 failed" in output
