@@ -182,13 +182,14 @@ def test_only_connections_that_were_over_in_time_are_not_parsed():
         1: {"open": 1, "data": 2},
         2: {"open": 1, "data": 2, "gone": 6},
         3: {"data": 2, "gone": 3},
+        4: {"open": 2, "gone": 3},  # it was open when its link was recorded anew
     }
     events = [
         TrafficEvent(seq=0, t=t, proxy="web:db", connection=n, event=kind, direction=Direction.UP)
         for n, life in lives.items()
         for kind, t in life.items()
     ]
-    assert without_ended(events, 5) == events[3:]
+    assert without_ended(events, 5, is_known={("web:db", 4)}.__contains__) == events[3:]
 
 
 @pytest.mark.parametrize("keeps_up", [True, False])

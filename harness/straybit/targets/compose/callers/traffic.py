@@ -46,7 +46,8 @@ class CallerTraffic:
         now = LIVE.now()
         self._fetch()
         events, self._unparsed, self._unparsed_bytes = self._unparsed, [], 0
-        self.log.add(self._reader.read(without_ended(events, since)), now=now)
+        events = without_ended(events, since, is_known=self.log.is_open)
+        self.log.add(self._reader.read(events), now=now)
         return self.log
 
     def keep_up(self, since: float) -> None:
@@ -89,13 +90,17 @@ class CallerTraffic:
         return trace_of(self.read(), self.node_of(container), periods)
 
 
-def without_ended(events: Sequence[TrafficEvent], since: float) -> list[TrafficEvent]:
+def without_ended(
+    events: Sequence[TrafficEvent], since: float, *, is_known: Callable[[tuple[str, int]], bool]
+) -> list[TrafficEvent]:
     """Leave out the connections that both began and ended before a time.
 
     With a connection for each page, parsing those can take longer than the recovery itself.
+    One that `is_known` stays, or it would count as open for ever. It has another `open` event if
+    its link is recorded anew.
     """
     early = [event for event in events if event.t < since]
     opened = {(one.proxy, one.connection) for one in early if one.event == "open"}
     gone = {(one.proxy, one.connection) for one in early if one.event == "gone"}
-    ended = opened & gone
+    ended = {one for one in opened & gone if not is_known(one)}
     return [event for event in events if (event.proxy, event.connection) not in ended]
