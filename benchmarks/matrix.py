@@ -25,9 +25,11 @@ from typing import Any
 from comparison import REPORTS, RESTORE, ROOT, STORES, TESTS, write_page
 from ruamel.yaml import YAML
 
+from straybit.targets.compose.drafting import templates
+
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 
-from drafting import draft_suite, run_suite
+from drafting import REBOOT, draft_suite, run_suite
 from user_project import Project
 
 MORE_TESTS = """
@@ -84,9 +86,22 @@ def read_suggested_backups(project: Project) -> dict[str, Any]:
     return read_yaml(re.sub(r"(?m)^ *# ", "", comment[0]))["backups"]
 
 
+def draft_outages(project: Project) -> str:
+    """Return the tests of a power failure and of new containers for the store's only group.
+
+    Beside a caller, `init` drafts them for the whole application, which would not be comparable.
+    """
+    (group,) = read_yaml(project.description)["x-straybit"]["groups"]
+    power = templates.POWER_TEST.format(suffix="", guard="", nodes=group)
+    down = templates.DOWN_TEST.format(suffix="", guard="", nodes=json.dumps(group))
+    return f"\nfrom straybit import PowerLoss\n{power}{down}"
+
+
 def add_tests(project: Project, store: str) -> None:
     """Add those that the draft lacks. The full disk gets the nodes of the power failure."""
     draft = project.tests.read_text()
+    if REBOOT in draft:
+        draft += draft_outages(project)
     power_loss = re.search(r'PowerLoss\((".*")\)', draft)
     assert power_loss, f"init drafted no test of a power failure:\n{draft}"
     name = next(iter(read_suggested_backups(project)), None)

@@ -8,7 +8,7 @@ from .containers import Exit
 from .witness import Testimony
 
 KILLED = 137
-_FAULTS_THAT_KILL = ("Kill", "PowerLoss")
+_FAULTS_THAT_KILL = ("Kill", "PowerLoss", "Reboot")
 
 
 @dataclass(frozen=True)

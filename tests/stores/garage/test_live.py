@@ -3,7 +3,7 @@
 import re
 from functools import partial
 
-from drafting import DOWN, KILL, POWER, draft_suite
+from drafting import KILL, REBOOT, WHOLE_DOWN, draft_suite
 
 from .._live.run import AS_WITNESSED, LIVE, PASSES, run_live
 from .._live.s3 import read_objects
@@ -13,12 +13,14 @@ pytestmark = LIVE
 
 
 def test_three_replicas(project):
-    """By default, it does not sync. The witness says whether objects are gone or unreadable."""
+    """By default, it does not sync. The witness says whether objects are gone or unreadable.
+
+    Its service `admin` is a caller, so the draft has the tests of a whole application.
+    """
     draft_suite(project, "garage", is_running=False)
     text = project.compose_file.read_text()
     key, secret = (re.search(rf"&{name} (\w+)", text)[1] for name in ("key", "secret"))
     read = partial(read_objects, port=80, key=key, secret=secret, region="garage")
 
-    run_live(
-        project, "garage", Witness(read, ["lb"]), {KILL: PASSES, DOWN: PASSES, POWER: AS_WITNESSED}
-    )
+    expected = {KILL: PASSES, WHOLE_DOWN: PASSES, REBOOT: AS_WITNESSED}
+    run_live(project, "garage", Witness(read, ["lb"]), expected)
