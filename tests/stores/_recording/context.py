@@ -28,7 +28,7 @@ class TrialContext(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 class Context(msgspec.Struct, frozen=True, kw_only=True):
     """The circumstances of one test. None of them is a result.
 
-    `trials` are by their ids. The last two are the arguments of `explain_history`.
+    `trials` are by their ids. The last three are the arguments of `explain_history`.
     """
 
     test: str
@@ -36,6 +36,7 @@ class Context(msgspec.Struct, frozen=True, kw_only=True):
     trials: dict[str, TrialContext]
     processes: dict[str, list[str]]
     groups: dict[str, list[str]]
+    upstreams: dict[str, list[str]] = {}
 
     @property
     def name(self) -> str:

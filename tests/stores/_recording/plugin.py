@@ -86,6 +86,7 @@ def _context_of(item: pytest.Item) -> Context:
         trials={trial.id: _context_of_trial(trial) for trial in trials.made},
         processes=host.services.processes,
         groups={name: list(nodes) for name, nodes in host.services.description.groups.items()},
+        upstreams=host.s3_endpoints.upstreams,
     )
     return gate.mask_data(context)
 

@@ -83,7 +83,13 @@ class _RecordedSystem(InstrumentedSystem):
 
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
         context = self._context
-        return explain_history(history, risks, processes=context.processes, groups=context.groups)
+        return explain_history(
+            history,
+            risks,
+            processes=context.processes,
+            groups=context.groups,
+            upstreams=context.upstreams,
+        )
 
 
 class _RecordedTrial(Trial):

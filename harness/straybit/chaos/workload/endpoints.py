@@ -134,6 +134,14 @@ def _failed_algorithm(mode: Mode, reply: Reply) -> str:
     return ""
 
 
+def _find_upstreams(service: str, calls: Collection[tuple[str, str]]) -> list[str]:
+    """Return the other services that one calls, directly or through others."""
+    reached = {service}
+    while further := {callee for caller, callee in calls if caller in reached} - reached:
+        reached |= further
+    return sorted(reached - {service})
+
+
 class S3Endpoints:
     """All endpoints of one system, by service. They need not lead to the same store."""
 
@@ -143,6 +151,8 @@ class S3Endpoints:
         self.bucket = f"straybit-{secrets.token_hex(6)}"
         self.server_count = 1
         """How many requests in a row meet every server or replica, if these take turns."""
+        self.upstreams: dict[str, list[str]] = {}
+        """The other services that a request can reach, by the service of its endpoint."""
         self._rejections: deque[Notice] = deque(maxlen=MAX_REJECTIONS)
         self.probe_log = OperationLog(limit=MAX_LOGGED_PROBES)
         self._probes: dict[str, tuple[S3, Iterator[S3Request]]] = {}
@@ -161,13 +171,12 @@ class S3Endpoints:
         self.by_service[endpoint.service] = endpoint
 
     def count_servers(self, calls: Collection[tuple[str, str]], instances: Iterable[str]) -> None:
-        """Set `server_count` to the number of instances that a request can reach.
+        """Set `upstreams`, and `server_count` to the number of instances that a request can reach.
 
         `calls` are pairs of caller and callee. `instances` names the service of each instance.
         """
-        reached = set(self.by_service)
-        while further := {callee for caller, callee in calls if caller in reached} - reached:
-            reached |= further
+        self.upstreams = {service: _find_upstreams(service, calls) for service in self.by_service}
+        reached = set(self.by_service).union(*self.upstreams.values())
         self.server_count = max(1, sum(service in reached for service in instances))
 
     @property

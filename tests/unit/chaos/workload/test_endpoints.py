@@ -16,6 +16,7 @@ def test_every_instance_behind_an_endpoint_counts_as_a_server():
     calls = [("lb", "a"), ("a", "b"), ("b", "a"), ("web", "lb"), ("web", "db")]
     endpoints.count_servers(calls, ["lb", "a", "a", "b", "web", "db"])
     assert endpoints.server_count == 4
+    assert endpoints.upstreams == {"lb": ["a", "b"]}
 
 
 @pytest.mark.parametrize("unready", [0, 1, 2, 3, None])

@@ -9,7 +9,7 @@ from functools import partial
 from types import MappingProxyType
 
 from straybit.backends.containers.containers import service_of
-from straybit.chaos.checkers.culprits import nodes_behind, stores_behind
+from straybit.chaos.checkers.culprits import DATA_RISKS, nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.dependents import find_failed_dependent
 from straybit.chaos.checkers.findings import TrialFindings
@@ -60,10 +60,12 @@ def explain_history(
     *,
     processes: Mapping[str, Sequence[str]],
     groups: Mapping[str, Sequence[str]],
+    upstreams: Mapping[str, Sequence[str]] = MappingProxyType({}),
     of_writes: Mapping[str, Sequence[str]] = MappingProxyType({}),
 ) -> Iterator[str]:
     """Explain the harm in each known store that has shown some. `processes` are by container.
 
+    `upstreams` has the services behind each S3 endpoint.
     `of_writes` has the lines for the stores that stand for the application.
     """
     obstacles = [period.obstacle for period in history.periods if period.obstacle]
@@ -98,7 +100,7 @@ def explain_history(
                 yield from _explain(diagnosis, _in_store(name))
             continue
         software = _Software(processes, groups, excluded=others)
-        if (store := _find_suspect(findings, own_risks, software)) is None:
+        if (store := _find_suspect(findings, own_risks, software, upstreams)) is None:
             continue
         hit = (period for period in history.periods if store in software.stores_of(period.services))
         faults = {_AS_STORES_SEE_IT.get(period.kind, period.kind) for period in hit}
@@ -161,13 +163,32 @@ def _risks_by_store(findings: TrialFindings, risks: Sequence[Risk]) -> dict[str,
 
 
 def _find_suspect(
-    findings: TrialFindings, risks: Sequence[Risk], software: _Software
+    findings: TrialFindings,
+    risks: Sequence[Risk],
+    software: _Software,
+    upstreams: Mapping[str, Sequence[str]],
 ) -> KnownStore | None:
     """Return the software that has shown the harm, or else was hit, if that is one known store."""
     harmed = [node for risk in risks for node in nodes_behind(findings, risk)]
     hit = [service for period in findings.history.periods for service in period.services]
     # Lost objects show at a balancer, which is no store.
     known = list(filter(None, software.stores_of(harmed)))
-    suspects = known or software.stores_of([*hit, *findings.crashed])
+    behind = filter(None, software.stores_of(_stopped_upstreams(findings, risks, upstreams)))
+    object_stores = [store for store in behind if store.s3_keys is not None]
+    suspects = known or object_stores or software.stores_of([*hit, *findings.crashed])
     store = next(iter(suspects), None)
     return store if all(other is store for other in suspects) else None
+
+
+def _stopped_upstreams(
+    findings: TrialFindings, risks: Sequence[Risk], upstreams: Mapping[str, Sequence[str]]
+) -> set[str]:
+    """Return the services that an outage has hit behind the endpoints with harmed objects.
+
+    A reboot also hits the balancer and the application, which keep none of the objects.
+    """
+    of_data = DATA_RISKS.intersection(risks)
+    endpoints = {node for risk in of_data for node in nodes_behind(findings, risk)}
+    behind = {service for endpoint in endpoints for service in upstreams.get(endpoint, ())}
+    outages = (period for period in findings.history.periods if period.is_outage)
+    return behind.intersection(service_of(node) for period in outages for node in period.services)

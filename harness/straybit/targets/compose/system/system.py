@@ -249,6 +249,7 @@ class ComposeSystem(InstrumentedSystem):
             risks,
             processes=services.processes,
             groups=services.description.groups,
+            upstreams=self.backend.s3_endpoints.upstreams,
             of_writes=of_writes,
         )
         return [*filter(None, [error]), *lines]
