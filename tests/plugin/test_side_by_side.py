@@ -53,6 +53,7 @@ def run(pytester, run_pytest):
     """Returns the result, and the events of each process."""
 
     def run(first, *options, description="x-straybit: {copy: true}"):
+        (pytester.path / "events").touch()
         pytester.makeconftest(CONFTEST)
         pytester.makefile(".yaml", compose=description)
         others = {f"test_{name}": MANY.format(name=name) for name in "bc"}
@@ -98,6 +99,17 @@ def test_a_dead_worker_fails_only_its_own_test(run):
     """Another one takes its place."""
     done, _ = run("import os\ndef test_a(): os.kill(os.getpid(), 9)", "-n2")
     done.assert_outcomes(passed=6, failed=1)
+
+
+@pytest.mark.parametrize("missing", ["test_a.py::test_typo", "test_typo.py"])
+def test_a_misspelt_test_is_named_once(run, missing):
+    """No other test runs, as without workers."""
+    done, events = run("def test_a(): pass", "-n2", "test_b.py", missing)
+    assert done.ret == pytest.ExitCode.USAGE_ERROR
+    (error,) = [line for line in done.errlines if line.startswith("ERROR")]
+    assert "not found" in error
+    assert error.endswith(missing)
+    assert events == []
 
 
 def test_the_first_failure_can_end_the_run(run):

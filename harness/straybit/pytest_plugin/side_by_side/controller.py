@@ -54,6 +54,7 @@ class Controller:
         self.lock = threading.Condition()
         self.rota = Rota()
         self.long_tests: list[int] = []
+        self._usage_errors: list[str] = []
         self._nodes: dict[str, WorkerController] = {}
         self._channels: dict[str, execnet.Channel] = {}
         """Those of the workers that may still have a copy."""
@@ -89,13 +90,16 @@ class Controller:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
-        """Let `-x` end the run as it would without workers, and not as an interruption."""
+        """Let `-x` and a usage error end the run as they would without workers."""
         try:
-            return (yield)
+            result = yield
         except Interrupted:
             if session.shouldfail:
                 raise session.Failed(session.shouldfail) from None
             raise
+        if self._usage_errors:
+            raise pytest.UsageError(*self._usage_errors)
+        return result
 
     def pytest_testnodedown(self, node: WorkerController) -> None:
         """Give out no further test once a worker has stopped the run."""
@@ -133,6 +137,8 @@ class Controller:
         match message:
             case messages.Collected(long):
                 self.long_tests = long
+            case messages.UsageErrors(reasons):
+                self._usage_errors = reasons
             case messages.Claim():
                 self._send(name, Reply(test=self.rota.claim(name)))
             case messages.TestEnded():

@@ -22,6 +22,12 @@ class Collected(_Message, frozen=True):
     long: list[int]
 
 
+class UsageErrors(_Message, frozen=True):
+    """Why no test was collected, such as a misspelt name."""
+
+    reasons: list[str]
+
+
 class Claim(_Message, frozen=True):
     """Asks for the next test."""
 
@@ -84,7 +90,17 @@ class Stop(_Message, frozen=True):
 
 
 Shown = Line | Waiting | Idle
-FromWorker = Collected | Claim | TestEnded | AwaitOthers | FindSeed | ShareSeed | Finished | Shown
+FromWorker = (
+    Collected
+    | UsageErrors
+    | Claim
+    | TestEnded
+    | AwaitOthers
+    | FindSeed
+    | ShareSeed
+    | Finished
+    | Shown
+)
 
 encode = msgspec.msgpack.encode
 FROM_WORKER = msgspec.msgpack.Decoder(FromWorker)

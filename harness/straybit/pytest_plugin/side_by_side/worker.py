@@ -84,6 +84,15 @@ class Worker:
         self._signals.enter_context(raise_on_termination())
         self._channel.setcallback(self._receive, endmarker=messages.encode(messages.Stop()))
 
+    @pytest.hookimpl(wrapper=True)
+    def pytest_collection(self) -> Generator[None, object, object]:
+        """Pass a usage error on to the controller, since xdist drops it."""
+        try:
+            return (yield)
+        except pytest.UsageError as error:
+            self.send(messages.UsageErrors([_encodable(str(reason)) for reason in error.args]))
+            raise
+
     @pytest.hookimpl(tryfirst=True)  # before xdist tells the controller
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         """Name the tests that should begin early."""
