@@ -166,6 +166,20 @@ class TestAReplayRepeatsNoStoredVerdict:
 
         assert "Likely cause" not in replay(other, red.read_histories())
 
+    def test_behind_a_balancer_the_cause_comes_from_the_traffic(self):
+        """A reboot hits every service, so only the balancer's requests point to the store."""
+        name = "a_reboot_after_a_power_failure_loses_nothing"
+        reboot = Recording(STORES / "garage/histories", name)
+        assert "To prevent it: set `data_fsync = true`" in reboot.judge()
+        context = reboot.read_context()
+
+        def judge(**changes):
+            return replay(replace(context, **changes), reboot.read_histories())
+
+        assert "Garage" not in judge(upstreams={"lb": ["admin"]})
+        database = {node: ["postgres -D /data"] for node in context.upstreams["lb"]}
+        assert "cause" not in judge(processes=context.processes | database).lower()
+
     def test_the_status_comes_from_the_expectations(self, green):
         """The same history fails a test that expects another outcome."""
         strict = TrialContext(expectations=(Expectation("expect_outcome", ("CRASH",)),))
