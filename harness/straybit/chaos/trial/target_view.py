@@ -138,7 +138,7 @@ class TargetView(Guard):
             with not_the_tests_own():
                 return list(self._custom_probe())
         failures = self._endpoints.probe_every_server(self._s3_services)
-        return sentences(failures) or super().steady()
+        return list(sentences(failures)) or super().steady()
 
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
         """See InstrumentedSystem. The history names the dependents even if nothing probes them."""

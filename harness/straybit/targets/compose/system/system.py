@@ -368,7 +368,8 @@ class ComposeSystem(InstrumentedSystem):
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        return sentences(self.health.absent() or self.health.failures() or self._try_traffic_once())
+        failures = self.health.absent() or self.health.failures() or self._try_traffic_once()
+        return list(sentences(failures))
 
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> list[HealthProbe]:
         """See InstrumentedSystem. After a disruption, one run of the traffic may pass by luck."""

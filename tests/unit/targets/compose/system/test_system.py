@@ -127,7 +127,7 @@ def test_an_order_that_waited_for_a_killed_service_is_no_damage(shop, system):
     """What a test orders during a fault may be billed after the next reset."""
     system.note_disturbance()
     shop.waiting = ["19.99"]
-    assert (system.steady(), system.state()) == ((), {"db": {}})
+    assert (system.steady(), system.state()) == ([], {"db": {}})
 
 
 @pytest.mark.parametrize(
@@ -235,10 +235,10 @@ def test_the_traffic_does_not_rewrite_a_lost_line(shop, start_run):
     system.note_disturbance()
     shop.rows = ["apples"]
     system.drive("web:queue")
-    assert [*system.steady()] == ["db has lost a line: 19.99"]
+    assert system.steady() == ["db has lost a line: 19.99"]
     assert shop.rows == ["apples"]
     shop.rows.append("19.99")
-    assert (system.state(), system.steady()) == ({"db": {}}, ())
+    assert (system.state(), system.steady()) == ({"db": {}}, [])
 
 
 @pytest.mark.parametrize(
