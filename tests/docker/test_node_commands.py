@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from straybit.chaos.history.problems import sentences
 from straybit.targets.compose.containers import health
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.target import Compose, start_compose
@@ -82,7 +83,7 @@ def test_a_health_command_that_hangs_is_a_failed_probe(services, monkeypatch):
     monkeypatch.setattr(health, "HEALTH_TIMEOUT_S", 3)
     for name in ("store", "web"):
         services.shell(name, "touch /tmp/hang")
-    assert sorted(health.ContainerHealth(services).failures()) == [
+    assert sorted(sentences(health.ContainerHealth(services).failures())) == [
         "store is unhealthy: `healthy` failed in store: it did not finish within 3 s",
         "web is unhealthy: `healthcheck` failed in web: it did not finish within 2 s",
     ]
