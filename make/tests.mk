@@ -28,9 +28,10 @@ stage-%: $(VENV)/.dev
 # Tests that start whole clusters leave no room for a third worker.
 stage-slow stage-proofs stage-plugin stage-apps: PYTEST += -n 2 --dist worksteal
 
-# Each test of a store has its own compose project, and waits for most of its time.
+# Each of these tests has its own compose project, and waits for most of its time.
 stage-store-postgres stage-store-redis stage-store-mysql: PYTEST += -n 2 --dist worksteal
 stage-postgres-backups stage-redis-applications: PYTEST += -n 2 --dist worksteal
+stage-docker-drafts stage-apps-disrupt stage-apps-disrupt-defects: PYTEST += -n 2 --dist worksteal
 
 stage-docker-backend stage-references s3-clients: $(S3_READY)
 stage-docker-backend stage-references s3-clients: export STRAYBIT_S3_CLIENTS = $(S3_CLIENTS)/bin
