@@ -1,5 +1,6 @@
 """Draft the suite of a known store, and run it."""
 
+import fcntl
 import json
 import re
 import shlex
@@ -61,8 +62,11 @@ def compose_file_of(store):
 
 def with_images(text):
     """Make the images that a compose file names, and return its text."""
+    script = ROOT / ".ci" / "store-image"
     for image in re.findall(r"straybit-store:(\w+)", text):
-        subprocess.run([ROOT / ".ci" / "store-image", image], check=True)
+        with script.open() as lock:  # the engine refuses the same image from two workers at once
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            subprocess.run([script, image], check=True)
     return text
 
 
