@@ -35,7 +35,7 @@ for library in $(ldd $home/jdk/{bin/java,lib/server/libjvm.so,lib/lib{net,nio,zi
     cp --dereference --parents "$library" root
 done
 add "$(command -v bash)" "$(command -v curl)"
-with_busybox awk chmod env grep mv rm
+with_busybox awk chmod cp env grep rm
 echo 'opensearch:x:1000:1000::/usr/share/opensearch:/bin/sh' >>root/etc/passwd
 echo 'opensearch:x:1000:' >root/etc/group
 
@@ -74,8 +74,8 @@ END
 
 cat >root/usr/local/bin/opensearch <<'END'
 #!/usr/local/bin/bash -e
-if [ "$DISABLE_SECURITY_PLUGIN" != true ] && [ -d opensearch-security ]; then
-    mv opensearch-security plugins
+if [ "$DISABLE_SECURITY_PLUGIN" != true ] && [ -d opensearch-security ] && [ ! -d plugins/opensearch-security ]; then
+    cp -r opensearch-security plugins
     plugin=$PWD/plugins/opensearch-security
     jdk/bin/java -XX:TieredStopAtLevel=1 -cp "$plugin/*:lib/*" \
         org.opensearch.security.tools.democonfig.Installer "$plugin/tools" -y -i -s
