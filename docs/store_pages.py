@@ -203,6 +203,9 @@ def find_damage_tests(store: KnownStore) -> Iterator[DraftedTest]:
     yield DraftedTest(templates.ROT_TEST, rot)
     yield DraftedTest(templates.POWER_TEST, "`PowerLoss`")
     yield DraftedTest(templates.DOWN_TEST, "`DownAndUp`")
+    whole = "a caller or a `restart` policy"
+    yield DraftedTest(templates.REBOOT_WITH_STORES_TEST, "`Reboot`, instead of `PowerLoss`", whole)
+    yield DraftedTest(templates.WHOLE_DOWN_TEST, "`DownAndUp` of all services instead", whole)
     yield DraftedTest(templates.WRITE_TEST, "`BitFlip`", "several nodes with data")
 
 
