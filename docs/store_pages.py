@@ -201,19 +201,23 @@ def find_damage_tests(store: KnownStore) -> Iterator[DraftedTest]:
     has_all_paths = all(kind.path for kind in files)
     rot = f"`BitRot` in {paths}" if has_all_paths else "`BitRot`"
     yield DraftedTest(templates.ROT_TEST, rot)
-    yield DraftedTest(templates.POWER_TEST, "`PowerLoss`")
-    yield DraftedTest(templates.DOWN_TEST, "`DownAndUp`")
-    whole = "a caller or a `restart` policy"
-    yield DraftedTest(templates.REBOOT_WITH_STORES_TEST, "`Reboot`, instead of `PowerLoss`", whole)
-    yield DraftedTest(templates.WHOLE_DOWN_TEST, "`DownAndUp` of all services instead", whole)
+    yield DraftedTest(templates.POWER_TEST, "`PowerLoss`", "no test of a reboot")
+    yield DraftedTest(templates.DOWN_TEST, "`DownAndUp` of the store", "no test of a reboot")
     yield DraftedTest(templates.WRITE_TEST, "`BitFlip`", "several nodes with data")
+
+
+def find_application_tests() -> Iterator[DraftedTest]:
+    """Yield the tests that hit a store together with all other services."""
+    needs = "a copy with a caller or a `restart` policy"
+    yield DraftedTest(templates.REBOOT_WITH_STORES_TEST, "`Reboot`", needs)
+    yield DraftedTest(templates.WHOLE_DOWN_TEST, "`DownAndUp` of all services", needs)
 
 
 def find_tests(folder: str) -> list[DraftedTest]:
     """Return the tests that `init` can draft for a store, in the order of the draft."""
     store = STORES[folder]
     kinds = driver_for(store.kind).kinds if store.kind else ()
-    found = [*find_outage_tests(store, kinds), *find_damage_tests(store)]
+    found = [*find_outage_tests(store, kinds), *find_damage_tests(store), *find_application_tests()]
     return sorted(found, key=lambda test: templates.ORDER.index(test.template))
 
 
