@@ -29,8 +29,11 @@ class LogNotices:
         self._ignores_complaints = bool(self._checks) or services.description.only_checks
         self._baseline = KnownComplaints()
 
-    def learn(self, *, is_last_run: bool) -> None:
-        """Read the logs of a baseline run. Raises TargetError if any flip would seem detected."""
+    def learn(self, *, must_be_quiet: bool = False) -> bool:
+        """Read the logs of a baseline run, and return whether they have a new kind of complaint.
+
+        Raises TargetError if any flip would seem detected.
+        """
         rejections, complaints = self._read()
         if rejections:
             rejection = rejections[0]
@@ -38,13 +41,14 @@ class LogNotices:
                 f"The pattern of the check {rejection.by} matches a line of {rejection.service} "
                 f"without any fault ({rejection.about}). Narrow it down in x-straybit."
             )
-        if complaints and is_last_run:
+        if complaints and must_be_quiet:
             complaint = complaints[0]
             raise TargetError(
                 f"{complaint.service} complains without any fault ({complaint.brief}). "
                 "Configure its `notices` or name the `checks` in x-straybit."
             )
         self._baseline.add(complaints)
+        return bool(complaints)
 
     def take(self) -> list[Notice]:
         """Return the notices since the last call."""

@@ -68,6 +68,8 @@ from straybit_faults.traffic import TrafficEvent
 
 CALL_TIMEOUT_S = 300.0
 """Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
+QUIET_RUNS = 2
+"""After a new complaint in the last baseline run, so many further runs must have none."""
 RECENT_STATE_S = 0.02
 """A state that is younger than this is not read again before the traffic runs."""
 
@@ -161,14 +163,13 @@ class ComposeSystem(InstrumentedSystem):
             )
         self.backend.own_data.learn()
         states = []
-        for run in range(1, BASELINE_RUNS + 1):
-            self._services.reset()
-            if failure := describe_failure(self._run()):
-                raise FailingTestError(failure)
-            states.append(self._services.print_state())
-            self.try_uploads()
-            self.backend.s3_endpoints.send_baseline(len(self._services.names))
-            self._log_notices.learn(is_last_run=run == BASELINE_RUNS)
+        for _ in range(BASELINE_RUNS):
+            states.append(self._run_baseline())
+            has_complained = self._log_notices.learn()
+        if has_complained:  # it may have been a late message of the start
+            for _ in range(QUIET_RUNS):
+                states.append(self._run_baseline())
+                self._log_notices.learn(must_be_quiet=True)
         self._services.learn_state(*states[-2:])
         self.tainted_baseline = find_earlier_damage(self._services)
         self._services.forget_finished()
@@ -176,6 +177,16 @@ class ComposeSystem(InstrumentedSystem):
         self.backend.recognise()
         self.backend.callers.learn()
         self.data.learn_application()
+
+    def _run_baseline(self) -> dict[str, str]:
+        """Run the traffic once after a reset, and return what the `state` commands print."""
+        self._services.reset()
+        if failure := describe_failure(self._run()):
+            raise FailingTestError(failure)
+        state = self._services.print_state()
+        self.try_uploads()
+        self.backend.s3_endpoints.send_baseline(len(self._services.names))
+        return state
 
     def try_uploads(self) -> list[Problem]:
         """Probe the known servers behind each S3 endpoint, and return the failures."""

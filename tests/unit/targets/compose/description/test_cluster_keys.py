@@ -78,7 +78,7 @@ def test_named_checks_replace_the_default_words(keys, checks):
 def test_a_check_that_fires_without_a_fault_is_refused():
     """It would detect every flip."""
     with pytest.raises(TargetError, match="matches a line of node-1 without any fault"):
-        notices_for(["checksum ok"], checks={"crc": "checksum"}).learn(is_last_run=False)
+        notices_for(["checksum ok"], checks={"crc": "checksum"}).learn()
 
 
 def test_a_plain_command_needs_no_shell():

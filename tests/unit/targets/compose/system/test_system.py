@@ -20,6 +20,7 @@ from straybit.targets.compose.containers.unread_logs import UnreadLogs
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.system.nodes import ComposeNodes
 from straybit.targets.compose.system.system import ComposeSystem
+from straybit_faults.clock import RemoteClock
 
 from ....chaos.conftest import FakeCluster
 
@@ -81,6 +82,31 @@ def system(shop):
     system.learn()
     assert system.prepare([FLIP]) == []
     return system
+
+
+def log_in_turn(shop, lines):
+    """Let `db` log the next of these lines before each look at its log."""
+    remaining = iter(lines)
+    shop.clock = RemoteClock()
+    shop.unread_logs.take = lambda _: [("db", 0.0, next(remaining, ""))]
+
+
+def test_one_late_complaint_of_a_start_becomes_part_of_the_baseline(shop):
+    """A store may still be electing its leader. Only other complaints are then detections."""
+    election = "error: no leader yet"
+    log_in_turn(shop, ["", "", election, "", "", election, "error: bad checksum"])
+    system = ComposeSystem(host_of(shop), shop.send)
+    system.learn()
+    assert system.notices() == []
+    assert [notice.about for notice in system.notices()] == ["error: bad checksum"]
+
+
+@pytest.mark.parametrize("pause", [[], [""]])
+def test_a_service_with_ever_new_complaints_is_refused(shop, pause):
+    """Every flip would seem detected. One quiet run does not show that they have ended."""
+    log_in_turn(shop, ["", "", "error: no leader yet", *pause, "error: the disk is slow"])
+    with pytest.raises(TargetError, match="db complains without any fault .*the disk is slow"):
+        ComposeSystem(host_of(shop), shop.send).learn()
 
 
 def test_a_service_without_a_log_is_refused_if_it_has_notices(shop, system):
