@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from straybit.pytest_plugin.side_by_side.controller import CLEANUP_TIMEOUT_S
+
 pytestmark = pytest.mark.slow
 
 CONFTEST = """
@@ -46,15 +48,40 @@ import pathlib, pytest
 def test_{name}(number):
     pathlib.Path(f"{name}{{number}}").touch()
 """
+BROKEN_WORKERS = """
+if "CONTROLLER_HAS_STARTED" in os.environ:
+    raise RuntimeError("broken in a worker")
+os.environ["CONTROLLER_HAS_STARTED"] = "1"
+"""
+LATE_REPORTS = """
+from straybit.pytest_plugin.side_by_side.controller import Controller
+
+class LateReports:
+    def __init__(self, rota):
+        self.rota = rota
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_logreport(self, report):
+        if report.failed:
+            assert LIVE.wait_until(lambda: os.path.exists("b0") or not self.rota.has_unclaimed, 30)
+        return (yield)
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection(session):  # after the display, whose lock would hold up the controller
+    plugins = session.config.pluginmanager
+    for plugin in plugins.get_plugins():
+        if isinstance(plugin, Controller):
+            plugins.register(LateReports(plugin.rota))
+"""
 
 
 @pytest.fixture
 def run(pytester, run_pytest):
     """Returns the result, and the events of each process."""
 
-    def run(first, *options, description="x-straybit: {copy: true}"):
+    def run(first, *options, description="x-straybit: {copy: true}", hooks=""):
         (pytester.path / "events").touch()
-        pytester.makeconftest(CONFTEST)
+        pytester.makeconftest(CONFTEST + hooks)
         pytester.makefile(".yaml", compose=description)
         others = {f"test_{name}": MANY.format(name=name) for name in "bc"}
         pytester.makepyfile(test_a=first, **others)
@@ -112,9 +139,21 @@ def test_a_misspelt_test_is_named_once(run, missing):
     assert events == []
 
 
+def test_workers_that_cannot_start_are_not_awaited(run):
+    """They have no copy to remove."""
+    done, events = run("def test_a(): pass", "-n2", "--max-worker-restart=0", hooks=BROKEN_WORKERS)
+    assert done.ret != pytest.ExitCode.OK
+    assert "broken in a worker" in done.stdout.str()
+    assert done.duration < CLEANUP_TIMEOUT_S / 2
+    assert events == []
+
+
 def test_the_first_failure_can_end_the_run(run):
-    """The exit code is that of a failure, and not that of an interruption."""
-    done, events = run("def test_a(): assert False", "-n2", "-x")
+    """No other test begins, even if xdist is slow to count the failure.
+
+    The exit code is that of a failure, and not that of an interruption.
+    """
+    done, events = run("def test_a(): assert False", "-n2", "-x", hooks=LATE_REPORTS)
     assert done.ret == pytest.ExitCode.TESTS_FAILED
     assert events == [["open test_a", "run test_a", "close test_a"]]
 

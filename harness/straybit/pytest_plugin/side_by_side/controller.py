@@ -102,10 +102,12 @@ class Controller:
         return result
 
     def pytest_testnodedown(self, node: WorkerController) -> None:
-        """Give out no further test once a worker has stopped the run."""
+        """Forget a worker that could not start. Give out no test after one has stopped the run."""
         output = vars(node).get("workeroutput", {})
-        if output.get("shouldstop") or output.get("exitstatus") == pytest.ExitCode.INTERRUPTED:
-            with self.lock:
+        with self.lock:
+            if not hasattr(node, "workerinfo"):  # it has no copy, and will never say `Finished`
+                self._channels.pop(node.gateway.id, None)
+            if output.get("shouldstop") or output.get("exitstatus") == pytest.ExitCode.INTERRUPTED:
                 self.rota.withdraw()
 
     @pytest.hookimpl(tryfirst=True)  # before xdist kills the workers
@@ -141,8 +143,10 @@ class Controller:
                 self._usage_errors = reasons
             case messages.Claim():
                 self._send(name, Reply(test=self.rota.claim(name)))
-            case messages.TestEnded():
+            case messages.TestEnded(stops_run):
                 self.rota.end_test(name)
+                if stops_run:
+                    self.rota.withdraw()
             case messages.AwaitOthers():
                 self.rota.wait_for_others(name)
             case messages.FindSeed():

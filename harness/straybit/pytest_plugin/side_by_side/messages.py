@@ -35,6 +35,9 @@ class Claim(_Message, frozen=True):
 class TestEnded(_Message, frozen=True):
     """All reports of the worker's test have been sent."""
 
+    stops_run: bool
+    """Whether no other test may begin, as with `-x`. The reports may arrive later than this."""
+
 
 class AwaitOthers(_Message, frozen=True):
     """Asks to go on once no other test runs."""

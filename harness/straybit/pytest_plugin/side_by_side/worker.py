@@ -119,12 +119,13 @@ class Worker:
         return None
 
     @pytest.hookimpl(wrapper=True, specname="pytest_runtest_protocol")
-    def pytest_end_test(self) -> Generator[None, object, object]:
+    def pytest_end_test(self, item: pytest.Item) -> Generator[None, object, object]:
         """Tell the controller when one of its own has ended."""
         self._is_running = False
         result = yield
         if self._is_running:
-            self.send(messages.TestEnded())
+            stops_run = bool(item.session.shouldfail or item.session.shouldstop)
+            self.send(messages.TestEnded(stops_run))
         return result
 
     @pytest.hookimpl(wrapper=True, trylast=True)
