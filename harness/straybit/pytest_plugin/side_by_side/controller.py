@@ -56,6 +56,7 @@ class Controller:
         self.long_tests: list[int] = []
         self._usage_errors: list[str] = []
         self._nodes: dict[str, WorkerController] = {}
+        self._started: set[str] = set()
         self._channels: dict[str, execnet.Channel] = {}
         """Those of the workers that may still have a copy."""
         self._handover: Handover | None = None
@@ -101,11 +102,16 @@ class Controller:
             raise pytest.UsageError(*self._usage_errors)
         return result
 
+    def pytest_testnodeready(self, node: WorkerController) -> None:
+        """Note that a worker has started."""
+        with self.lock:
+            self._started.add(node.gateway.id)
+
     def pytest_testnodedown(self, node: WorkerController) -> None:
         """Forget a worker that could not start. Give out no test after one has stopped the run."""
         output = vars(node).get("workeroutput", {})
         with self.lock:
-            if not hasattr(node, "workerinfo"):  # it has no copy, and will never say `Finished`
+            if node.gateway.id not in self._started:  # it has no copy, and never says `Finished`
                 self._channels.pop(node.gateway.id, None)
             if output.get("shouldstop") or output.get("exitstatus") == pytest.ExitCode.INTERRUPTED:
                 self.rota.withdraw()
