@@ -36,7 +36,7 @@ x-bounds: &bounds
 
 x-ours: &ours
   <<: *bounds
-  image: ${STRAYBIT_IMAGE:-straybit:0.10.0}
+  image: ${STRAYBIT_IMAGE:-straybit:0.11.0}
   pull_policy: never # it is made here, by compose, `straybit image` or `make image`
   read_only: true
   tmpfs: [/tmp]
@@ -86,7 +86,7 @@ services:
         FROM_SOURCE: "yes"
         PIP_INDEX_URL: # from the environment, if it is set
         BASE: ${STRAYBIT_BASE:-python:3.11-slim-bookworm}
-        VERSION: 0.10.0
+        VERSION: 0.11.0
     entrypoint: ["sh", "-c"]
     command:
       - python3 -P -m straybit_nodes links >/tmp/links.json &&
