@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from straybit import Compose, PowerLoss
-from straybit.chaos.cluster import Cluster, restore_volumes, with_workload
+from straybit.chaos.cluster import Cluster, release_disks, with_workload
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 
@@ -32,7 +32,7 @@ def measure(cluster: Cluster, size_mb: int) -> None:
     with cluster.trial(PowerLoss("redis")) as trial:
         cluster.exec("redis", "echo more >>/data/large")
         trial.watch(3)
-    restore_volumes(cluster)
+    release_disks(cluster)
     peak_mb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
     print(f"{size_mb:,} MB: {time.monotonic() - began:.1f} s, peak {peak_mb:.0f} MB")
 

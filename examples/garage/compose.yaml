@@ -97,4 +97,3 @@ x-straybit:
     storage: /garage status
   checks:
     block-hash: Block \S+ is corrupted
-  may_restore: [storage]

@@ -32,4 +32,5 @@ services:
     environment: {POSTGRES_HOST_AUTH_METHOD: trust}
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres], interval: 1s, retries: 30}
 x-straybit:
+  copy: false # order.py calls localhost, so faults hit these containers
   traffic: python3 order.py

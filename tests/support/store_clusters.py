@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from drafting import ROOT, prepare
 
 from straybit import Compose
-from straybit.chaos.cluster import restore_volumes, with_workload
+from straybit.chaos.cluster import release_disks, with_workload
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 
@@ -34,7 +34,7 @@ def cluster_in(project, *, clients=None, budget_s=30):
             with with_workload(cluster, clients):
                 yield cluster
         finally:
-            restore_volumes(cluster)
+            release_disks(cluster)
 
 
 def start_driven(project, service, **store):

@@ -23,7 +23,7 @@ from straybit_faults.disk.snapshot import FolderSnapshot
 
 
 class DiskAgent:
-    """Works on each folder in `volumes`, and keeps their snapshot in `store`."""
+    """Works on each folder in `volumes`, and can restore them from a snapshot in `store`."""
 
     def __init__(self, volumes: Path, store: Path) -> None:
         self._volumes = volumes
@@ -47,8 +47,10 @@ class DiskAgent:
                 self._stop_watching()
             case protocol.InspectMount(name, since):
                 return inspect_mount(self._volumes / name, since)
-            case _:
-                self._work_on_snapshot(request)
+            case protocol.CheckSnapshot():
+                self._snapshot.check_complete()
+            case protocol.RestoreVolumes():
+                self._snapshot.restore()
         return None
 
     def _search(
@@ -65,28 +67,12 @@ class DiskAgent:
                 matches = (re.match(pattern, file.path) for file in files)
                 return sorted({match[0] for match in matches if match})
 
-    def _work_on_snapshot(self, request: DiskRequest) -> None:
-        match request:
-            case protocol.CheckSpace(max_bytes):
-                self._snapshot.check_space(max_bytes)
-            case protocol.CopyVolumes():
-                self._snapshot.copy()
-            case protocol.CommitSnapshot():
-                self._snapshot.commit()
-            case protocol.CheckSnapshot():
-                self._snapshot.check_complete()
-            case protocol.RestoreVolumes():
-                self._stop_watching()
-                self._snapshot.restore()
-
     def _files(self, mounts: NodeMounts, including: RottenFile | None = None) -> list[NodeFile]:
         """Return a node's files without the watched ones, where a search would count as a read."""
         watched = {rotten.inode for rotten in self._watched.values() if rotten is not including}
         return [file for file in regular_files(self._volumes, mounts) if file.inode not in watched]
 
     def _damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
-        if request.needs_snapshot:
-            self._snapshot.check_complete()
         files = self._files(request.mounts)
         site = choose_site(files, request)
         number = next(self._numbers)

@@ -77,20 +77,6 @@ class _Request(msgspec.Struct, frozen=True, tag=True):
     pass
 
 
-class CheckSpace(_Request, frozen=True):
-    """Refuse if the volumes hold more than `max_bytes`, or more than there is room for."""
-
-    max_bytes: int
-
-
-class CopyVolumes(_Request, frozen=True):
-    """Copy all volumes. Nothing may write to them meanwhile."""
-
-
-class CommitSnapshot(_Request, frozen=True):
-    """Make the copy durable, and mark it as complete."""
-
-
 class CheckSnapshot(_Request, frozen=True):
     """Refuse unless there is a complete snapshot of exactly these volumes."""
 
@@ -132,7 +118,6 @@ class DamageFile(_Request, frozen=True, kw_only=True):
 
     This hits every copy of the first needle that a matching file has, or else the byte at `offset`.
     The default `bit` is the lowest one that is 0.
-    Only the volumes of a copy, which is discarded, do without a snapshot.
     """
 
     mounts: NodeMounts
@@ -142,7 +127,6 @@ class DamageFile(_Request, frozen=True, kw_only=True):
     kind: Literal["flip", "zero", "truncate", "control"] = "flip"
     bit: int | None = None
     block_bytes: int = 0
-    needs_snapshot: bool = True
 
 
 class InspectFile(_Request, frozen=True):
@@ -163,10 +147,7 @@ class InspectMount(_Request, frozen=True):
 
 
 DiskRequest = (
-    CheckSpace
-    | InspectMount
-    | CopyVolumes
-    | CommitSnapshot
+    InspectMount
     | CheckSnapshot
     | RestoreVolumes
     | CheckPath

@@ -1,4 +1,4 @@
-"""Copy a folder of volumes, and put it back: bytes, holes, owners, modes, times and links.
+"""Copy files, and restore volumes from a snapshot: bytes, holes, owners, modes, times and links.
 
 A restore never changes the snapshot, so one that was interrupted can be repeated.
 """
@@ -16,7 +16,7 @@ from straybit_faults.disk.files import read_chunks
 from straybit_faults.disk.protocol import DiskError
 
 SPARE_BYTES = 256 * 10**6
-"""The space that a snapshot must leave for the nodes."""
+"""The space that private disks must leave for the nodes."""
 STAT_BLOCK_BYTES = 512
 
 
@@ -25,36 +25,7 @@ class FolderSnapshot:
 
     def __init__(self, volumes: Path, store: Path) -> None:
         self._volumes = volumes
-        self._store = store
-        self._partial = store / "partial"
         self._complete = store / "complete"
-
-    def check_space(self, max_bytes: int) -> None:
-        """Refuse volumes that are too large. Holes do not count."""
-        used = used_bytes(self._volumes)
-        free = shutil.disk_usage(self._store).free
-        holding = f"the volumes hold {megabytes(used)}"
-        if used > max_bytes:
-            raise DiskError(
-                f"{holding}, and the limit of a snapshot is {megabytes(max_bytes)}. Use less data"
-            )
-        if used + SPARE_BYTES > free:
-            raise DiskError(
-                f"{holding}, and the engine's disk has only {megabytes(free)} free. "
-                f"Make room for a copy and {megabytes(SPARE_BYTES)} more"
-            )
-
-    def copy(self) -> None:
-        """Copy the volumes. The copy is no snapshot before `commit`."""
-        self._partial.mkdir(mode=0o700)
-        for volume in self._volumes.iterdir():
-            copy_missing(volume, self._partial / volume.name, {})
-
-    def commit(self) -> None:
-        """Make the copy durable, and mark it as complete."""
-        flush(self._store)
-        self._partial.rename(self._complete)
-        flush(self._store)
 
     def check_complete(self) -> None:
         """Refuse unless the snapshot has exactly these volumes."""

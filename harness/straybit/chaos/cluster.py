@@ -8,7 +8,7 @@ from typing import Any, overload
 
 from straybit.backends import BackendError
 from straybit.chaos.by_hand import ManualFaults
-from straybit.chaos.errors import CommandError, UndescribedError, UnsupportedError
+from straybit.chaos.errors import CommandError, UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.faults.host_faults import Kill, Pause
 from straybit.chaos.faults.partition import Isolate, Partition
@@ -41,7 +41,6 @@ from straybit.chaos.workload.s3_clients import (
 )
 from straybit.chaos.workload.tap import ClientTap
 from straybit.environment import seed_of
-from straybit.waiting import waiting_for
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 
@@ -317,24 +316,9 @@ class Cluster:
         """Stop a service, whatever its state, and start it again with the same data."""
         self._by_hand.restart(name)
 
-    def missing_permission(self, *nodes: str | FaultValue) -> str:
-        """Return why straybit may not damage the volumes, with the line that allows it; or "".
-
-        Without that permission, a fault of a disk is an error. Pass this to `pytest.skip` instead.
-        With `nodes` or groups, it also says if their data is in a folder that was not copied.
-        With a fault instead, it says why that would be refused. A copy needs no permission.
-        """
-        names = [node for node in nodes if isinstance(node, str)]
-        faults = [node for node in nodes if not isinstance(node, str)]
-        try:
-            bind_plan(faults, self._site)
-        except UndescribedError:  # the plugin names such a service as untested
-            raise
-        except UnsupportedError as error:
-            return str(error)
-        if faults and not names:
-            return ""
-        return self._site.disks.missing_permission(self._site.single_nodes(names))
+    def missing_permission(self, *nodes: str | FaultValue) -> str | None:
+        """Return None on a copy, and with `copy: false` why faults of disks are refused."""
+        return self._site.disks.missing_permission()
 
     def missing_writes(self, service: str) -> str:
         """Return why no write through the application would meet a full disk of a service; or "".
@@ -467,19 +451,18 @@ def keep_data(cluster: Cluster) -> None:
     cluster._site.keep_data()
 
 
-def restore_volumes(cluster: Cluster) -> None:
-    """Put back the volumes that trials have damaged, and wait for the nodes. Raises BackendError.
+def release_disks(cluster: Cluster) -> None:
+    """End a test's faults of disks. Raises BackendError.
 
-    Whatever was written since the first of these trials began is gone, and no longer expected.
+    A damaged copy is about to be replaced, so nothing more is expected of it.
     """
     disks = cluster._site.disks
-    if disks.needs_restore:
+    if disks.is_damaged:
         cluster._workloads.end()
         cluster._trials.requests = ClientTap(cluster._site.clock.now)
         cluster._trials.late_harm.forget()
         cluster._site.retire_topics()
-    with waiting_for("the volumes to be restored"):
-        disks.restore()
+    disks.release()
 
 
 def writes_through_application(cluster: Cluster) -> bool:

@@ -88,7 +88,7 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def prepare(self) -> None:
-        """Put the cluster on disks that may be harmed, and sync them. Raises FlipIdError, too."""
+        """Sync the disks, so that only later writes can be lost. Raises FlipIdError, too."""
 
     @abstractmethod
     def halt(self) -> None:
@@ -160,21 +160,21 @@ class Disks:
         """Return the disk and the clock for the fault of that name. Raises FlipIdError."""
         raise _out_of_reach(node)
 
-    def missing_permission(self, nodes: Sequence[str]) -> str:
-        """Return what the user has to allow before any damage, or an empty string."""
-        return ""
+    def missing_permission(self) -> str | None:
+        """Return why no disk may be damaged, or None."""
+        return None
 
     def why_unwritten(self, service: str) -> str:
         """Return a line unless the writes through an application change a service's volume."""
         return "only a compose file has an application"
 
     @property
-    def needs_restore(self) -> bool:
-        """Whether `restore` will erase what was written since the first damage."""
+    def is_damaged(self) -> bool:
+        """Whether a fault has changed files or containers, so that the cluster is replaced."""
         return False
 
-    def restore(self) -> None:
-        """Undo all damage to the user's data. Raises BackendError."""
+    def release(self) -> None:
+        """End what the faults of a test have started. Raises BackendError."""
 
 
 def _out_of_reach(node: str) -> UnsupportedError:

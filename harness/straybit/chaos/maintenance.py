@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from typing import Protocol
 
@@ -97,13 +97,10 @@ class MemberChange(Protocol):
     """A node that comes or goes, until the end of the test. Methods raise InvalidTrial."""
 
     def prepare(self) -> None:
-        """Put the cluster on disks that may be harmed. Raises FlipIdError, too."""
+        """Get ready for the change, before the workload. Raises FlipIdError, too."""
 
     def perform(self) -> None:
         """Start or stop the node, and change the target's description."""
-
-    def on_restore(self, undo: Callable[[], None]) -> None:
-        """Call `undo` when the cluster is put back as it was."""
 
 
 class Arrival(MemberChange, Protocol):

@@ -49,6 +49,11 @@ def subject_options(command: F) -> F:
         option_by_service("--reset", "COMMAND", "Command to run in a service before each test."),
         option_by_service("--state", "COMMAND", "Command that prints what the test leaves behind."),
         click.option(
+            "--in-place",
+            is_flag=True,
+            help="Allow faults for containers, volumes and folders that exist already.",
+        ),
+        click.option(
             "--may-damage",
             multiple=True,
             metavar="HOST",
@@ -100,4 +105,5 @@ def subject_fields(subject: Mapping[str, Any]) -> dict[str, Any]:
         "through": subject["through"],
         "description": description,
         "keep_tls": subject["keep_tls"],
+        "in_place": subject["in_place"],
     }

@@ -68,7 +68,7 @@ def test_a_storm_does_no_harm(cluster):
 @click.option(
     "--in-place",
     is_flag=True,
-    help="With --file: work on your own containers instead of a copy, now and in the tests.",
+    help="With --file: attach to your own containers instead of a copy, now and in the tests.",
 )
 @click.option(
     "--may-pause",

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing
 
 import click
+from msgspec.structs import replace
 
 from straybit.backends.containers.engine import find_engine
 from straybit.cli._applications import application_options, may_restart_option, say
@@ -20,6 +21,7 @@ from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.choice import ApplicationChoice
 from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.copying.earlier_data import find_earlier_data
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import ComposeLink
 from straybit.targets.compose.errors import FailingTestError
@@ -94,6 +96,9 @@ def _print_open(application: Application) -> None:
 
 def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Description) -> None:
     description = read_description(application, overrides, say)
+    if description.reset and description.copy and find_earlier_data(application, say):
+        say("`reset` is not run, since it would change your own data. `copy: false` allows that.")
+        description = replace(description, reset={})
     run_test = command_as_test(test)
     progress = RunProgress()
     progress.show("Running the command")

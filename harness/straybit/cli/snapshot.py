@@ -15,7 +15,7 @@ from straybit.targets.compose.disks.snapshot import VolumeSnapshot
 @click.argument("action", type=click.Choice(["restore", "discard"]))
 @click.argument("project")
 def command(action: str, project: str) -> None:
-    """Restore or discard the snapshot that a killed test of bit rot left of a compose PROJECT.
+    """Restore or discard the snapshot that a killed run of 0.6 to 0.10 left of a compose PROJECT.
 
     `restore` puts all volumes back, and restarts the containers that are running on them.
     Whatever was written since the snapshot is lost.

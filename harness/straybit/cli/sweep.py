@@ -28,7 +28,6 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
 
     Runs of other machines, and clusters that you started with `docker compose up`,
     are kept unless you name them.
-    Nodes that are still on private disks are restarted on their own volumes.
     The exit code is 2 if something could not be removed.
     """
     engine = find_engine()

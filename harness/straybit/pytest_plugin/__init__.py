@@ -484,7 +484,7 @@ def cluster(
     tries.trials = _begin_trials(test, system, request, straybit_budgets, pool=straybit_systems)
     with (
         starting.keeping_copy(system, test, is_wanted=is_on(request.config, "keep-copy")),
-        starting.restoring(running, test),
+        starting.releasing_disks(running, test),
         watch_test(request.node, test, running) as storms,
         starting.workload(running, straybit_clients, max_writes),
     ):

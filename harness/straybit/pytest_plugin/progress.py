@@ -113,7 +113,7 @@ class Progress(logging.Handler):
 
     @pytest.hookimpl(wrapper=True, trylast=True)  # it ends before the terminal's summary
     def pytest_sessionfinish(self) -> Generator[None, object, object]:
-        """Show it while an interrupted run restores volumes and stops its cluster."""
+        """Show it while an interrupted run stops its cluster."""
         with self._display:
             if self._has_had_cluster:
                 self._display.enter_context(self._showing("straybit", pytest.Stash()))

@@ -23,7 +23,7 @@ from straybit.chaos.cluster import (
     Clients,
     Cluster,
     keep_data,
-    restore_volumes,
+    release_disks,
     with_workload,
     writes_through_application,
 )
@@ -235,17 +235,11 @@ def skip_without_writes(item: pytest.Item, cluster: Cluster) -> None:
 
 
 @contextmanager
-def restoring(cluster: Cluster, test: ClusterTest) -> Iterator[None]:
-    """Put back the volumes that a test has damaged. If that fails, run no further test on them.
-
-    What the drivers have written stays, if the test has failed.
-    """
+def releasing_disks(cluster: Cluster, test: ClusterTest) -> Iterator[None]:
+    """End the faults of disks after a test. If it has failed, the drivers' data stays."""
     try:
         yield
     finally:
         if test.has_failed:
             keep_data(cluster)
-        try:
-            restore_volumes(cluster)
-        except BackendError as error:
-            pytest.exit(f"straybit: {error}", returncode=pytest.ExitCode.INTERRUPTED)
+        release_disks(cluster)

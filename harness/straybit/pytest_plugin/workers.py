@@ -58,8 +58,8 @@ def refuse_shared_application(item: pytest.Item, target: object) -> None:
         return
     message = gate.quote(
         f"straybit: `pytest -n` cannot run tests on {file}: its workers would share one "
-        "application, and break each other's trials. Test copies of it, with `copy: true` in "
-        "x-straybit. Or run with -n 0, or split the suite over CI jobs with "
+        "application, and break each other's trials. To test copies of it, remove `copy: false` "
+        "from x-straybit. Or run with -n 0, or split the suite over CI jobs with "
         "pytest-split (--splits 3 --group 1), and merge their folders with "
         "`straybit report`. See docs/reference/side-by-side.md."
     )

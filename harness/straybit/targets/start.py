@@ -179,7 +179,7 @@ class ReusableSystem(Renewable):
         system = self.system
         if not isinstance(system, ComposeSystem):
             return True
-        if system.disks.is_spent:
+        if system.is_spent:
             return False
         if needs_seal and system.backend.services.description.backups:
             return system.is_sealed
@@ -193,7 +193,7 @@ class ReusableSystem(Renewable):
         An undetected change to a message also counts:
         it may cause damage later, which would be blamed on the next flip.
         """
-        if isinstance(self.system, ComposeSystem) and self.system.disks.is_spent:
+        if isinstance(self.system, ComposeSystem) and self.system.is_spent:
             return False
         trials = self.system.trials
         if isinstance(trials, Trials):
@@ -221,7 +221,7 @@ class ReusableSystem(Renewable):
         if not isinstance(self.system, ComposeSystem):
             return False
         if not self.system.renew(has_waited=_has_waited_in_vain(self.system)):
-            if self.system.disks.are_temporary:
+            if self.system.is_temporary:
                 announce("Creating the cluster again, which is quicker than repairing it.")
             return False
         self.system = copy(self.system)
@@ -273,6 +273,6 @@ def start_reusable(
         copies=copies,
         needs_seal=needs_seal,
     ) as system:
-        if isinstance(system, ComposeSystem) and system.disks.are_temporary:
+        if isinstance(system, ComposeSystem) and system.is_temporary:
             system.replacement_s = time.monotonic() - began
         yield ReusableSystem(system)

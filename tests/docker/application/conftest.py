@@ -7,7 +7,7 @@ from outside import leftovers
 from user_project import project  # noqa: F401 - a fixture
 
 from straybit import Compose
-from straybit.chaos.cluster import restore_volumes, with_workload
+from straybit.chaos.cluster import release_disks, with_workload
 from straybit.chaos.trial.trials import Trials
 from straybit.targets.cluster import Overrides, cluster_of
 from straybit.targets.compose.target import start_compose
@@ -26,7 +26,7 @@ def start(project, monkeypatch):  # noqa: F811 - the same fixture
         system = stack.enter_context(start_compose(Compose(project.compose_file), 0))
         system.trials = Trials(system, budgets={"recovered": budget_s})
         cluster = cluster_of(system, Overrides())
-        stack.callback(restore_volumes, cluster)
+        stack.callback(release_disks, cluster)
         stack.enter_context(with_workload(cluster))
         return cluster
 

@@ -9,7 +9,7 @@ import pytest
 
 from straybit import Compose
 from straybit.backends.clock import LIVE
-from straybit.chaos.cluster import restore_volumes, with_workload
+from straybit.chaos.cluster import release_disks, with_workload
 from straybit.chaos.trial.trials import Trials
 from straybit.targets.cluster import Overrides, cluster_of
 from straybit.targets.compose.target import start_compose
@@ -56,7 +56,7 @@ def start(project):
         system = stack.enter_context(start_compose(Compose(file), 0))
         system.trials = Trials(system, budgets={"recovered": budget_s})
         cluster = cluster_of(system, Overrides())
-        stack.callback(restore_volumes, cluster)
+        stack.callback(release_disks, cluster)
         stack.enter_context(with_workload(cluster))
         return cluster
 

@@ -9,7 +9,7 @@ import pytest
 
 from straybit import DownAndUp, TrialFailed
 from straybit.backends.containers.engine import ask_docker
-from straybit.chaos.cluster import restore_volumes
+from straybit.chaos.cluster import release_disks
 
 from .test_upgrades import containers_of
 
@@ -61,7 +61,7 @@ def test_only_a_named_volume_survives(start, compose_file, project):
     assert cluster.exec("a", look).split() == ["till", "/srv/own"]
     assert trial.history.faults[0].diagnosis is None
 
-    restore_volumes(cluster)
+    release_disks(cluster)
     assert (containers_of(project), cluster.exec("a", look)) == before
 
 
@@ -78,7 +78,7 @@ def test_data_outside_volumes_is_lost_only_for_the_test(up, start, compose_file,
     diagnosis = trial.history.faults[0].diagnosis
     assert diagnosis.cause == "a keeps its data in /srv, which is in no volume."
 
-    restore_volumes(cluster)
+    release_disks(cluster)
     assert containers_of(project) == before
     assert cluster.exec("a", "cat /srv/price").strip() == "19.99"
 

@@ -6,7 +6,7 @@ import pytest
 
 from straybit import InvalidTrial, Join, Kill, Retire, TrialFailed
 from straybit.backends.containers.engine import ask_docker
-from straybit.chaos.cluster import restore_volumes
+from straybit.chaos.cluster import release_disks
 from straybit.chaos.errors import UnsupportedError
 
 from .test_interruptions import NODE
@@ -59,10 +59,10 @@ def test_a_new_node_must_get_all_data(file, start, project):
 
     with pytest.raises(TrialFailed, match=r"(?s)missing on empty.*waiting for a peer"):
         cluster.trial(Join("empty", like="a")).play()
-    restore_volumes(cluster)
+    release_disks(cluster)
     with pytest.raises(TrialFailed, match="missing on only-new"):
         cluster.trial(Join("only-new")).play()
-    restore_volumes(cluster)
+    release_disks(cluster)
     assert containers_of(project) == before
     assert f"{project}_spare" not in ask_docker(["volume", "ls"])
 
@@ -89,7 +89,7 @@ def test_a_read_that_a_peer_answers_proves_nothing(file, start, read):
 
     with pytest.raises(InvalidTrial, match="nothing shows whether empty has got the data"):
         cluster.trial(Join("empty")).play()
-    restore_volumes(cluster)
+    release_disks(cluster)
     why = cluster.trial(Join("right")).play().why
     assert f"right had all data {'in its files' if read == FETCH else 'within'}" in why
 
@@ -102,7 +102,7 @@ def test_a_stopped_container_and_its_volume_stay_as_they_are(file, start, projec
     cluster = start(file, budget_s=10)
     before = containers_of(project)
     assert "right had all data within" in cluster.trial(Join("right")).play().why
-    restore_volumes(cluster)
+    release_disks(cluster)
     assert containers_of(project) == before
     assert not ask_docker([*compose, "run", "--rm", "-T", "right", "ls", "/data"]).strip()
 

@@ -8,7 +8,7 @@ from servers import program
 
 from straybit import BitRot, EmptyDisk, PowerLoss, RollingRestart
 from straybit.backends.containers.engine import ask_docker
-from straybit.chaos.cluster import restore_volumes
+from straybit.chaos.cluster import release_disks
 from straybit.chaos.errors import UnsupportedError
 from straybit.targets.compose.copying import seed
 
@@ -116,7 +116,7 @@ def test_a_folder_of_another_user_is_no_obstacle(start, compose_file, own, up):
     cluster = start(up(file), budget_s=20)
     cluster.trial(RollingRestart("a", image="redis:7-alpine")).play()
     assert "Read-only" in cluster.exec("a", "touch /settings/new 2>&1 || true")
-    restore_volumes(cluster)
+    release_disks(cluster)
 
     (own / "settings/start.sh").chmod(0o666)
     with pytest.raises(UnsupportedError, match="a can write to /settings"):

@@ -9,7 +9,7 @@ import pytest
 
 from straybit import InvalidTrial, RollingRestart, TrialFailed
 from straybit.backends.containers.engine import ask_docker
-from straybit.chaos.cluster import restore_volumes
+from straybit.chaos.cluster import release_disks
 from straybit.chaos.errors import UnsupportedError
 
 from .test_interruptions import NODE, running  # noqa: F401 - a fixture
@@ -71,7 +71,7 @@ def test_only_the_image_changes_and_only_for_one_test(start, compose_file, proje
     assert MAC in cluster.exec("a", "cat /sys/class/net/*/address")
     assert cluster.exec("a", f"{version}; rm /data/price").split() == ["2", "red", "2000"]
 
-    restore_volumes(cluster)
+    release_disks(cluster)
     assert containers_of(project) == before
     output = cluster.exec("a", f"{version}; cat /tmp/layer /data/price")
     assert output.split() == ["1", "red", "1000", "own", "19.99"]
@@ -100,7 +100,7 @@ def test_a_node_that_does_not_rejoin_stops_the_roll(start, compose_file, project
     with pytest.raises(TrialFailed, match=r"(?s)roll stopped.*log of a#1 .*format is unknown"):
         cluster.trial(RollingRestart("a", image=image("broken"))).play()
     assert cluster.exec("a#2", "echo $VERSION").strip() == "1"
-    restore_volumes(cluster)
+    release_disks(cluster)
     assert containers_of(project) == before
 
 

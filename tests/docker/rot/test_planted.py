@@ -6,7 +6,7 @@ import pytest
 
 from straybit import BitRot, InvalidTrial, TrialFailed
 from straybit.backends.containers.engine import ask_docker
-from straybit.chaos.cluster import restore_volumes
+from straybit.chaos.cluster import release_disks
 from straybit.chaos.workload.values import MARKER
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import volumes
@@ -52,7 +52,7 @@ def test_a_repair_passes(cluster, digest):
     assert receipt.path.startswith("/data/sbdata")
     assert [(one.offset, one.before, one.after) for one in receipt.changes] == [(22, "30", "31")]
     assert digest(*NODES) != before
-    restore_volumes(cluster)
+    release_disks(cluster)
     assert digest(*NODES) == before
 
 
@@ -169,7 +169,7 @@ def test_ctrl_c_at_any_step_restores_the_volumes(cluster, digest, monkeypatch, s
         try:
             play_unjudged(cluster, RECORD)
         finally:
-            restore_volumes(cluster)
+            release_disks(cluster)
 
     before = digest(*NODES)
     monkeypatch.setattr(owner, method, interrupted)

@@ -20,6 +20,8 @@ class SubjectOptions:
     description: Description = field(default_factory=Description)
     seed: int = 0
     keep_tls: bool = False
+    in_place: bool = False
+    """Whether faults may hit containers and data that existed before the run."""
 
     def validate(self) -> None:
         """Raise ValueError if the options contradict each other, or if the test cannot be run."""
@@ -65,6 +67,8 @@ class SubjectOptions:
                 yield from (option, value)
         if self.keep_tls:
             yield "--keep-tls"
+        if self.in_place:
+            yield "--in-place"
 
 
 def _pairs(by_service: dict[str, str]) -> list[str]:

@@ -12,10 +12,13 @@ from straybit.apps.application.commands import LocalStores, Stores
 from straybit.apps.application.options import SubjectOptions
 from straybit.apps.application.servers import ThroughServer, servers_behind_proxy
 from straybit.backends.containers.engine import find_engine
+from straybit.chaos.errors import TargetError
 from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.engine.experiment.command import CommandRunner
 from straybit.targets.compose.attach.tls import TlsMode
+from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying.earlier_data import find_earlier_data
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.network.traffic import ComposeTraffic
 from straybit.targets.compose.session import (
@@ -133,6 +136,8 @@ def _with_containers(
     with closing(find_engine()) as engine:
         application = options.application.find(engine)
         description = read_description(application, options.description, say)
+        if description.copy and not options.in_place:
+            _refuse_earlier_data(application, say)
         run_test = command_as_test(options.test, test_environment)
         tls = TlsMode.NONE if options.keep_tls else TlsMode.ALL
         with behind_proxies(
@@ -145,6 +150,15 @@ def _with_containers(
                 stores=proxied.services,
                 containers=proxied,
             )
+
+
+def _refuse_earlier_data(application: ContainerGroup, say: Say) -> None:
+    if data := find_earlier_data(application, say):
+        raise TargetError(
+            f"This command uses no copy, so its faults would damage what exists already: {data}. "
+            "If you can afford to lose that data, pass --in-place, or write `copy: false` in "
+            "x-straybit. Neither is needed for containers and volumes that straybit creates itself."
+        )
 
 
 def _name_data(volumes_by_service: Mapping[str, Sequence[str]]) -> str:

@@ -10,8 +10,7 @@ from pathlib import PurePosixPath
 
 import msgspec
 
-from straybit.backends.containers.engine import Engine, EngineError, ask_docker
-from straybit.backends.containers.revival import Revival, revive
+from straybit.backends.containers.engine import Engine, ask_docker
 from straybit_faults.disk.private.protocol import UNCOVER
 from straybit_faults.disk.protocol import VOLUMES
 
@@ -43,13 +42,11 @@ PRIVILEGES = (
 
 
 class Covers(msgspec.Struct, frozen=True):
-    """`containers` are in the order in which they should start. Those of a copy never do."""
+    """The `volumes` that are on private disks, and the `image` of the agent that made those."""
 
     image: str
     volumes: tuple[str, ...]
-    containers: tuple[str, ...] = ()
     by_links: bool = False
-    is_copy: bool = False
 
     def agent_arguments(self, engine: Engine) -> list[str]:
         """Return the last arguments of `docker run`; none if all volumes are gone."""
@@ -70,19 +67,10 @@ _DECODER = msgspec.json.Decoder(Covers)
 
 
 def uncover(engine: Engine, label: str) -> None:
-    """Return all volumes to their own files together, and restart their containers.
-
-    Raises EngineError.
-    """
+    """Kill the containers on private disks, and free their volumes. Raises EngineError."""
     covers = _DECODER.decode(label)
     filters = [f"--filter=volume={volume}" for volume in covers.volumes]
-    users = ask_docker(["ps", "--format={{.Names}}", *filters]).split()
-    in_order = tuple(dict.fromkeys([*covers.containers, *users]))
-    if running := set(ask_docker(["ps", "--format={{.Names}}"]).split()).intersection(in_order):
-        ask_docker(["stop", *(["-t", "0"] if covers.is_copy else []), *running])
+    if users := ask_docker(["ps", "--quiet", *filters]).split():
+        ask_docker(["stop", "-t", "0", *users])
     if arguments := covers.agent_arguments(engine):
         ask_docker(["run", "--rm", *arguments, UNCOVER], what="the private disks cannot be removed")
-    if covers.is_copy:
-        return
-    if errors := revive(engine, Revival(running=in_order)):
-        raise EngineError("; ".join(errors))

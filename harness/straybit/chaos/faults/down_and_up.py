@@ -21,7 +21,7 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     The nodes stop cleanly, and start in new containers, with only named volumes and bind mounts.
     Without an argument, compose itself does that to the whole of a copy, with its jobs and hooks.
 
-    With a group or a list of nodes, straybit replaces only those, which also works in place.
+    With a group or a list of nodes, straybit replaces only those.
     Your own containers are then only stopped, and run again on their old data after the test.
     That needs the same permission as `PowerLoss`.
     """

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Sequence
 from functools import partial
 
 import msgspec
@@ -94,17 +93,11 @@ class _Change(Fault):
                 )
             self._workloads.append(workload)
 
-    def _perform(self, stores: Sequence[Store]) -> None:
-        for store in stores:
-            self._change.on_restore(members.save(store))
-        self._change.on_restore(partial(setattr, self._site, "groups", self._site.groups))
-        self._change.perform()
-
     def receipts(self) -> list[str]:
         return self._receipts
 
     def revert(self) -> None:
-        """The change lasts until the cluster is restored."""
+        """The change lasts until the end of the test."""
 
 
 class _Joined(_Change):
@@ -135,7 +128,7 @@ class _Joined(_Change):
     def apply(self) -> None:
         site, node = self._site, self._node
         self._started_at = site.clock.now()
-        self._perform(list(self._roles))
+        self._change.perform()
         site.groups = {**site.groups} | {name: [*site.groups[name], node] for name in self._groups}
         for store, role in self._roles.items():
             role.give_to(store, node)
@@ -223,7 +216,7 @@ class _Retired(_Change):
                     f"without {node}, straybit could no longer write and read {store.name}. "
                     "Describe another node, or let one join first"
                 )
-        self._perform(stores)
+        self._change.perform()
         self._how_killed = site.maintenance.describe_stop(node)
         site.groups = {name: members.without(nodes, node) for name, nodes in site.groups.items()}
         for store in stores:

@@ -92,7 +92,7 @@ class DrawnPlans:
         return kind.make([node], others, random.Random(0))
 
     def prepare(self) -> None:
-        """Move to private disks before any data is written, since that restarts all nodes."""
+        """Prepare the faults of disks before any data is written, since that syncs the disks."""
         for kind in self.named:
             for value in self._values_for(kind, self.victims[kind][0]):
                 for fault in bind(value, self._site):

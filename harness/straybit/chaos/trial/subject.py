@@ -31,11 +31,6 @@ class EarlierTrials:
 _EARLIER_TRIALS: WeakKeyDictionary[Backend, EarlierTrials] = WeakKeyDictionary()
 
 
-def forget_earlier_trials(backend: Backend) -> None:
-    """Forget the damage so far, because the system's data was replaced."""
-    _EARLIER_TRIALS.pop(backend, None)
-
-
 class Subject:
     """The system of one trial, and how patiently to observe it.
 

@@ -1,4 +1,4 @@
-"""Run the tests of a description with `copy: true` side by side, on workers of pytest-xdist.
+"""Run the tests of a compose application side by side on copies, on workers of pytest-xdist.
 
 Theory of operation.
 

@@ -20,7 +20,7 @@ _NEED_ONE_PROCESS = ("usepdb", "trace", "setupshow", "stepwise", "stepwise_skip"
 
 
 def choose_workers(config: pytest.Config) -> None:
-    """Set xdist's options for a description with `copy: true`. Call it before xdist reads them."""
+    """Set xdist's options if the tests run on copies. Call it before xdist reads them."""
     if not (_may_distribute(config) and _names_copy(config)):
         return
     from straybit.pytest_plugin.side_by_side.controller import Controller, count_workers  # noqa: PLC0415 - only for copies

@@ -114,7 +114,7 @@ class TargetPlayer:
         self._played.append(PlayedTrial(spec, record, began))
         # A traced value may be only in a node's memory, where `state` and `reset` do not reach.
         may_hide_damage = setup.provoke and record.outcome in DANGEROUS
-        if may_hide_damage and isinstance(system, ComposeSystem) and system.disks.are_temporary:
+        if may_hide_damage and isinstance(system, ComposeSystem) and system.is_temporary:
             self._pool.close()
         return record
 

@@ -93,7 +93,6 @@ class RoundDriver:
         history = trial.history
 
         def hold() -> None:
-            self._supply.has_had_flips |= bool(faults)
             self._await_messages(trial, round.patience_s)
 
         def is_decided() -> bool:
@@ -178,7 +177,7 @@ class RoundDriver:
 
     def _find_files(self) -> dict[FilePlace, BitRot]:
         system = self._supply.system
-        if not system.disks.with_volumes():
+        if system.copy_disks is None or not system.disks.nodes():
             return {}
         words = [MARKER] if system.data.stores else written_words(self._host.services)[:1]
         faults: dict[FilePlace, BitRot] = {}

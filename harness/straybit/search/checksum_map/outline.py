@@ -73,7 +73,10 @@ def _choose_victim(services: ComposeServices, nodes: Sequence[str]) -> str:
 def _describe_missing_disks(
     system: ComposeSystem, nodes: Mapping[str, Sequence[str]]
 ) -> Iterator[str]:
-    with_volumes = system.disks.with_volumes()
+    if system.copy_disks is None:
+        yield "No file is tried: that needs a copy, and the description has `copy: false`."
+        return
+    with_volumes = system.disks.nodes()
     roles = [role for role in nodes if container_of(nodes[role][0]) not in with_volumes]
     if roles:
         yield f"Only files in volumes are tried, and there is no volume in {', '.join(roles)}."

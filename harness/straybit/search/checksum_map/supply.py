@@ -5,25 +5,21 @@ from __future__ import annotations
 from contextlib import ExitStack, closing, suppress
 
 from straybit.backends import BackendError
-from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import find_engine
-from straybit.chaos.cluster import Cluster, restore_volumes, with_workload
+from straybit.chaos.cluster import Cluster, release_disks, with_workload
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.trials import Trials
 from straybit.search.checksum_map.roles import find_roles
 from straybit.targets.announce import announce
 from straybit.targets.cluster import cluster_of
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.description import Description, description_in
-from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
 
 BUDGETS = {"detected": 5.0, "recovered": 15.0}
-HOW_TO_RENEW = (
-    "Remove the containers and their volumes, so that straybit can make its own, "
-    "or add `may_restore` to x-straybit."
-)
+HOW_TO_RENEW = "To test a copy, which straybit can replace, remove `copy: false` from x-straybit."
 
 
 class SpoiledClusterError(TargetError):
@@ -33,8 +29,8 @@ class SpoiledClusterError(TargetError):
 class ClusterSupply:
     """The cluster of a compose file. Methods raise TargetError and BackendError.
 
-    One that straybit has created is made again. The user's own is only reset with their `reset`,
-    and rolled back where `may_restore` allows it.
+    A copy is made again, and so is a cluster that straybit has created.
+    The user's own is only reset with their `reset`.
     """
 
     system: ComposeSystem
@@ -57,46 +53,40 @@ class ClusterSupply:
         self.roles = find_roles(model, description.groups)
         self._file = file
         self._running = ExitStack()
-        self._restorable: list[str] = []
-        self.has_had_flips = False
+        self._copies = CopyStarters()
 
     def start(self) -> None:
-        """Attach to the cluster, and start it first if it is not running."""
+        """Start a copy of the cluster, or with `copy: false` attach to the cluster itself."""
         system = self._running.enter_context(
-            start_compose(Compose(self._file), 0, more_groups=self.roles.implied)
+            start_compose(
+                Compose(self._file), 0, more_groups=self.roles.implied, copies=self._copies
+            )
         )
         self.system = system
         system.trials = Trials(system, budgets=BUDGETS)
         self.cluster = cluster_of(system)
         self._running.enter_context(with_workload(self.cluster, is_test=False))
         self._baseline = system.backend.services.baseline_states
-        if self.is_own:
-            self._running.callback(self._abandon_volumes)
-        else:
-            self._restorable = self._find_restorable()
-            self._running.callback(self._roll_back)
-            self._save_volumes()
 
     def close(self) -> None:
-        """Detach, and remove or restore what may be."""
-        self._running.close()
+        """Detach, and remove what straybit has created."""
+        with closing(self._copies):
+            self._running.close()
 
     @property
     def is_own(self) -> bool:
         """Whether straybit has created all containers and volumes."""
-        return self.system.disks.are_temporary
+        return self.system.is_temporary
 
     @property
     def can_renew(self) -> bool:
         """Whether there is a way to remove damage."""
-        return bool(self.is_own or self._restorable or self._description.reset)
+        return bool(self.is_own or self._description.reset)
 
     def describe_damage(self) -> str:
         """Say what will become of the damage."""
         if self.is_own:
             return "straybit has created this cluster, and removes it at the end."
-        if self._restorable:
-            return f"To undo that, straybit rolls back and restarts {', '.join(self._restorable)}."
         if self._description.reset:
             return "To undo that, straybit runs `reset`. Any damage that it leaves will stay."
         return f"Wrong values will stay in your containers. {HOW_TO_RENEW}"
@@ -105,23 +95,20 @@ class ClusterSupply:
         """Get a cluster without damage. Raises SpoiledClusterError if that is impossible."""
         if self.is_own:
             announce("Creating the cluster again, to remove the damage.")
-            self.close()
+            self._running.close()
             self.start()
             return
         if not self.can_renew:
             raise SpoiledClusterError("a flip has left damage that straybit may not remove")
-        self._roll_back()
         self.system.backend.services.baseline_states = self._baseline
         if not self.system.renew():
             raise SpoiledClusterError("a flip has left damage that straybit could not remove")
-        self._save_volumes()
 
     def undo_bit_rot(self) -> None:
-        """Put back the volumes, and wait for their nodes; or replace a copy."""
-        restore_volumes(self.cluster)
-        if self.system.disks.is_spent:
+        """Replace the copy, if a file of it was damaged."""
+        release_disks(self.cluster)
+        if self.system.is_spent:
             self.renew()
-        self._save_volumes()
 
     def accept_known_damage(self) -> bool:
         """Stop comparing the lines that are wrong now, unless a new cluster can be made."""
@@ -137,44 +124,3 @@ class ClusterSupply:
                 for name, baseline in services.baseline_states.items()
             }
         return True
-
-    def _find_restorable(self) -> list[str]:
-        """Return the containers of `may_restore`, provided that they hold all known data."""
-        description = self._description
-        services = self.system.backend.services
-        covers_data = {*description.state, *description.read, *description.driven} <= set(
-            description.may_restore
-        )
-        if not covers_data or not all(map(services.may_restart, description.may_restore)):
-            return []
-        try:
-            if self.system.disks.with_volumes():
-                self.system.disks.require_all_restorable()
-        except VolumeRefusedError:
-            return []
-        return [name for name in services.names if service_of(name) in description.may_restore]
-
-    def _abandon_volumes(self) -> None:
-        """Spare the restore of volumes that are about to be removed."""
-        self.system.disks.is_damaged = False
-
-    def _save_volumes(self) -> None:
-        if self._restorable and self.system.disks.with_volumes():
-            self.system.disks.save()
-
-    def _roll_back(self) -> None:
-        """Stop all nodes at once, so that none gets a wrong value back from another."""
-        if not (self._restorable and self.has_had_flips):
-            return
-        self.has_had_flips = False
-        system = self.system
-        services = system.backend.services
-        with_volumes = system.disks.with_volumes()
-        others = [name for name in self._restorable if name not in with_volumes]
-        for name in others:
-            services.kill(name)
-        try:
-            system.disks.is_damaged = True
-            restore_volumes(self.cluster)
-        finally:
-            services.start_together(others)

@@ -13,7 +13,7 @@ This package is a stack. Each part imports only from the rows below its own:
     own_data                compare the application's files and SQLite, and read its statements
     evidence, callers       read logs, states and messages; watch the application
     store_drivers           connect the driver of each known store to its containers
-    disks                   save, copy and restore volumes
+    disks                   find the data in a copy's volumes, and damage it
     attach, fallback        the two ways to put proxies between the services
     network                 the names of nodes and links, and the traffic on these
     containers              find, stop and start containers, and run commands in them

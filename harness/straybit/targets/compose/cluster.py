@@ -13,7 +13,7 @@ from typing import Any
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.disks import Disks, RotAim
-from straybit.chaos.errors import InvalidTrial, UndescribedError
+from straybit.chaos.errors import InvalidTrial, UndescribedError, UnsupportedError
 from straybit.chaos.faults.faulty_balancer import by_forwarder
 from straybit.chaos.faults.provoke import Reconnectable
 from straybit.chaos.network import DropCounter
@@ -94,7 +94,8 @@ def _require_described(host: ComposeHost, names: Iterable[str]) -> None:
 
 def _keep_data(system: ComposeSystem) -> None:
     """A failed test may have destroyed anything, so the next one gets another copy."""
-    system.disks.is_spent |= system.backend.services.copy is not None
+    if system.copy_disks is not None:
+        system.copy_disks.is_spent = True
     for store in system.backend.driven:
         store.is_kept = True
 
@@ -112,6 +113,7 @@ class _Volumes(Disks):
 
     def damage(self, aim: RotAim) -> VolumeRot:
         system = self.system
+        system.require_copy("BitRot")
         assert isinstance(system.trials, Trials), "straybit has started the system"
         routes = system.backend.s3_endpoints.routes(CHECKSUMS["none"])
         return VolumeRot(
@@ -121,21 +123,22 @@ class _Volumes(Disks):
     def of_nodes(self, members: Sequence[str], fault: str, *, halts: bool) -> ContainerDisks:
         return ContainerDisks(self.system, members, fault, halts=halts)
 
-    def missing_permission(self, nodes: Sequence[str]) -> str:
-        disks = self.system.disks
-        names = list(map(container_of, nodes))
-        not_in_volume = disks.missing_copy(*names) or disks.missing_volume(*names)
-        return not_in_volume or disks.missing_permission()
+    def missing_permission(self) -> str | None:
+        try:
+            self.system.require_copy("This test")
+        except UnsupportedError as error:
+            return str(error)
+        return None
 
     def why_unwritten(self, service: str) -> str:
         return self.system.backend.writes.why_unwritten(service)
 
     @property
-    def needs_restore(self) -> bool:
-        return self.system.disks.is_damaged
+    def is_damaged(self) -> bool:
+        return self.system.copy_disks is not None and self.system.copy_disks.is_damaged
 
-    def restore(self) -> None:
-        self.system.restore_volumes()
+    def release(self) -> None:
+        self.system.release_disks()
 
 
 @dataclass(frozen=True)

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections import defaultdict
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -13,10 +12,8 @@ from typing import Any
 from straybit.backends import clean_up_on_error
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian
-from straybit.chaos.errors import TargetError
 from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.containers.programs import (
     await_first_start,
@@ -24,14 +21,12 @@ from straybit.targets.compose.containers.programs import (
     guess_store,
 )
 from straybit.targets.compose.copying.attempts import CopyStarter
-from straybit.targets.compose.copying.in_place import needs_copy
-from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.mounts import explain_missing_mounts
-from straybit.targets.compose.disks.private_disks import PrivateDisks, refuse_left_disks
+from straybit.targets.compose.disks.copy_disks import CopyVolumes
+from straybit.targets.compose.disks.private_disks import refuse_left_disks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
-from straybit.targets.compose.disks.volumes import unmounted
 from straybit.targets.compose.errors import StartError
 
 Say = Callable[[str], None]
@@ -45,8 +40,8 @@ class Launched:
     guardian: Guardian
     created: ownership.CreatedVolumes = field(default_factory=ownership.CreatedVolumes)
     was_running: bool = False
-    private_disks: PrivateDisks | str = ""
-    """Those of a copy, or else why it has none."""
+    copy_volumes: CopyVolumes | None = None
+    """None for the user's own containers."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,55 +70,21 @@ class Launcher:
     @contextmanager
     def in_place(self, application: ContainerGroup) -> Iterator[Launched]:
         """Use the application's own containers, and start them if none is running."""
-        if self.description.copy:
-            raise TargetError(
-                "The description has `copy: true`, but this command works on your own containers. "
-                "To allow that, name a compose file without that key."
-            )
         _refuse_host_network(application)
-        with ExitStack() as stack:
-            starters = stack.enter_context(closing(CopyStarters()))
-            lock = ownership.lock(application, self.show_progress)
-            guardian = stack.enter_context(_closing(lock))
+        with _closing(ownership.lock(application, self.show_progress)) as guardian:
             refuse_left_snapshot(application.engine, application.project)
             refuse_left_disks(application.engine, application.project)
             with _blaming_mounts(application, self.image):
-                if isinstance(application, Application) and self._needs_copy(application):
-                    self.say("Using a copy of your folders, so that they stay as they are.")
-                    starter = starters.get(application, self.description, self.say, is_sealed=False)
-                    launched = self._start_copy(starter, guardian, stack)
-                else:
-                    launched = self._start_own(application, guardian)
+                launched = self._start_own(application, guardian)
             yield launched
 
-    def _needs_copy(self, application: Application) -> bool:
-        if application.summaries():
-            if self.description.copy_mounts:
-                self.say(
-                    "`copy_mounts` has no effect on containers that exist. "
-                    "They use your own folders."
-                )
-            return False
-        return needs_copy(
-            application.model,
-            self.description,
-            stores=Original(application).stores,
-            earlier_volumes=list_volumes(application.engine),
-            is_draft=self.is_draft,
-        )
-
     def _start_copy(self, starter: CopyStarter, guardian: Guardian, stack: ExitStack) -> Launched:
-        on_private_disks = starter.is_sealed and not self.is_draft
-        project = starter.start(self.description, guardian, on_private_disks=on_private_disks)
+        project = starter.start(self.description, guardian, on_private_disks=not self.is_draft)
         stack.callback(project.close)
         if not project.application.originals:  # or else the set-up is long done
             self._await_set_up(project.application, is_new=True)
-        return Launched(
-            project.application,
-            guardian,
-            project.created_volumes(),
-            private_disks=project.private_disks,
-        )
+        created = ownership.CreatedVolumes(are_temporary=True)
+        return Launched(project.application, guardian, created, copy_volumes=project.own_volumes())
 
     def _start_own(self, application: ContainerGroup, guardian: Guardian) -> Launched:
         was_running = bool(application.summaries(*STARTED))
@@ -142,19 +103,15 @@ class Launcher:
             self.say(warning)
 
     def _adjust(self, application: Application) -> None:
-        """Give new containers the volumes of `add_volumes`, and turn off their update checks."""
-        services: dict[str, dict[str, Any]] = defaultdict(dict)
+        """Turn off the update checks of new containers."""
+        services: dict[str, dict[str, Any]] = {}
         for summary in application.summaries():
             service = application.service_in(summary)
             if service in services or (container := application.inspect(summary.id)) is None:
                 continue
-            for point in unmounted(self.description.add_volumes.get(service, ()), container):
-                self.say(f"Giving {service} a temporary volume at {point}, for the tests of disks.")
-                mount = {"type": "volume", "target": point.replace("$", "$$")}
-                services[service].setdefault("volumes", []).append(mount)
             store = guess_store(container)
             if store and (unset := store.offline.keys() - container.config.environment.keys()):
-                services[service]["environment"] = {name: store.offline[name] for name in unset}
+                services[service] = {"environment": {name: store.offline[name] for name in unset}}
         if services:
             application.adjustments = json.dumps({"services": services})
 

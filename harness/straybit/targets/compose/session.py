@@ -21,7 +21,6 @@ from straybit.targets.compose.attach.reconnection import SERVICES_UNDO, Reconnec
 from straybit.targets.compose.attach.tls import TlsEnding, TlsMode
 from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.application_copy import sealed_copy
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.proxies import ApplicationProxies
@@ -37,10 +36,8 @@ from straybit.targets.compose.description.description import (
 )
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.description.unusable import misspelling_of
-from straybit.targets.compose.disks.cluster_disks import ClusterDisks
-from straybit.targets.compose.disks.copy_disks import CopyDisks
-from straybit.targets.compose.disks.private_disks import PrivateDisks
-from straybit.targets.compose.disks.restored_disks import RestoredDisks
+from straybit.targets.compose.disks.copy_disks import CopyDisks, CopyVolumes
+from straybit.targets.compose.disks.volumes import find_foreign_mounts
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.launch import Launcher
@@ -58,15 +55,27 @@ class ProxiedApplication:
 
     `excuses_failure` returns whether a failed baseline run should be repeated,
     because a connection that straybit has closed may be the cause.
-    `tls` is None if the proxies are not attached.
+    `tls` is None if the proxies are not attached, and `disks` unless it is a copy.
+    It `is_temporary` if straybit has created all its containers and volumes, and removes them.
     """
 
     services: ComposeServices
     proxies: ApplicationProxies
-    disks: ClusterDisks
+    disks: CopyDisks | None
+    is_temporary: bool
     excuses_failure: Callable[[], bool] = lambda: False
     tls: TlsEnding | None = None
     await_stranded_jobs: Callable[[], None] = lambda: None
+
+    def may_keep_data(self) -> bool:
+        """Return whether anything that the nodes store can outlive this run."""
+        services = self.services
+        if services.copy is not None:
+            return False
+        if not self.is_temporary or services.description.may_damage:
+            return True
+        containers = {name: services.inspect(name) for name in services.names}
+        return any(find_foreign_mounts(services.application, containers))
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
         """Return the result of `record_baseline`.
@@ -174,12 +183,12 @@ def behind_proxies(
                 tls,
                 names_replicas,
                 launched.created,
-                launched.private_disks,
+                launched.copy_volumes,
             )
             with setup.attach_or_fall_back(run_test) as session:
                 yield session
                 with suppress(EngineError):  # then the services get their time
-                    if isinstance(running, Application) and not session.disks.may_keep_data():
+                    if isinstance(running, Application) and not session.may_keep_data():
                         ownership.skip_shutdown(running, launched.guardian, launched.created)
 
 
@@ -219,18 +228,12 @@ class _Setup:
     tls: TlsMode
     names_replicas: bool
     created: ownership.CreatedVolumes
-    private_disks: PrivateDisks | str
+    copy_volumes: CopyVolumes | None
 
-    def _disks_of(self, services: ComposeServices) -> ClusterDisks:
-        if services.copy is None:
-            return RestoredDisks(services, self.image, guardian=self.guardian, created=self.created)
-        return CopyDisks(
-            services,
-            self.image,
-            guardian=self.guardian,
-            created=self.created,
-            private=self.private_disks,
-        )
+    def _disks_of(self, services: ComposeServices) -> CopyDisks | None:
+        if self.copy_volumes is None:
+            return None
+        return CopyDisks(services, self.image, guardian=self.guardian, volumes=self.copy_volumes)
 
     def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[ProxiedApplication]:
         # Undone from last to first. A proxy that was being created may appear after a removal.
@@ -239,7 +242,7 @@ class _Setup:
         self.guardian.set_undo(SERVICES_UNDO, [])
         self.guardian.set_undo("proxies", [removal])
 
-        is_sealed = sealed_copy(self.application) is not None
+        is_sealed = self.copy_volumes is not None
         may_damage = EVERY_HOST if is_sealed else self.description.may_damage
         attachment = Attachment(
             self.application, self.image, may_damage, names_replicas=self.names_replicas
@@ -282,6 +285,7 @@ class _Setup:
                     services,
                     attachment,
                     self._disks_of(services),
+                    self.created.are_temporary,
                     reconnection.excuses_failure,
                     tls,
                     await_stranded_jobs=lambda: reconnection.await_stranded_jobs(self.say),
@@ -318,7 +322,7 @@ class _Setup:
             ) as services,
             _naming_exits(services, self.say),
         ):
-            yield ProxiedApplication(services, proxies, self._disks_of(services))
+            yield ProxiedApplication(services, proxies, None, self.created.are_temporary)
 
 
 @contextmanager

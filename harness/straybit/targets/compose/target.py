@@ -29,10 +29,13 @@ from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.description import Description
-from straybit.targets.compose.disks.cluster_disks import ClusterDisks
-from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.evidence.s3_endpoints import find_endpoints, remove_bucket
-from straybit.targets.compose.session import behind_proxies, command_as_test, read_description
+from straybit.targets.compose.session import (
+    ProxiedApplication,
+    behind_proxies,
+    command_as_test,
+    read_description,
+)
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.first_try import check_text, try_description
 from straybit.targets.compose.system.host import ComposeHost
@@ -54,6 +57,7 @@ class Compose(msgspec.Struct, frozen=True):
     """The application of a compose file, for the fixture `straybit_target`.
 
     `file` may also be a description that names its compose file, as `straybit init` writes it.
+    The tests run on a copy of the application, unless the description says `copy: false`.
     `traffic` replaces the command in `x-straybit`:
     it exercises the application once, and waits for the result.
     It may return a list of `straybit.target.Answer`.
@@ -74,7 +78,7 @@ def start_compose(
     copies: CopyStarters | None = None,
     needs_seal: bool = False,
 ) -> Iterator[ComposeSystem]:
-    """Put the application or a copy of it behind proxies, and restore it afterwards.
+    """Put a copy of the application behind proxies, or with `copy: false` the application.
 
     Systems with the same `copies` get their files from the same moment.
     With `needs_seal`, a description that has `backups` gets a copy that reaches no host.
@@ -111,19 +115,20 @@ def start_compose(
             session.services.covers_replicas = True
             host = ComposeHost(session.services, session.proxies.server, seed)
             host.untested = untested
-            session.disks.consult(calls=host.calls, save_points=host.save_points)
+            if disks := session.disks:
+                disks.save_points = host.save_points
 
             def learn() -> ComposeSystem:
                 system = compose_system(host, _sender(target, session.services, application.folder))
                 system.learn()
                 return system
 
-            with ExitStack() as variables, _own_data(host, session.disks) as removal:
+            with ExitStack() as variables, _own_data(host, session) as removal:
                 session.services.list_processes()  # some stores get longer to start
                 try_description(host, skips_blanks=skips_blanks)
                 for store in host.driven:
-                    store.is_temporary = session.disks.are_temporary
-                    removal.callback(_remove_keys, host, store, session.disks)
+                    store.is_temporary = session.is_temporary
+                    removal.callback(_remove_keys, host, store, session)
                 variables.enter_context(prepared(session.services, description.commands["prepare"]))
                 system = session.repeat_if_excused(learn)
                 session.services.list_processes()
@@ -132,17 +137,25 @@ def start_compose(
                 else:
                     system.checks = ()  # the function can report any name
                 session.proxies.check_outside()
-                system.disks = session.disks
+                system.copy_disks = disks
+                system.is_temporary = session.is_temporary
                 system.is_only_for_disaster = is_only_for_disaster
-                if session.services.copy and isinstance(session.disks, CopyDisks):
-                    capacity = session.disks.measure_capacity()
-                    starters.share(session.services.copy, described, private_bytes=capacity)
-                if not session.disks.may_keep_data():
+                _share_seed(session, starters, described)
+                if not session.may_keep_data():
                     removal.pop_all()  # deleting each object is slow
                 try:
                     yield system
                 finally:
-                    system.restore_volumes()
+                    system.release_disks()
+
+
+def _share_seed(
+    session: ProxiedApplication, starters: CopyStarters, description: Description
+) -> None:
+    """Let the other workers fill their copies from the seed of this one, which works."""
+    if session.services.copy and session.disks:
+        capacity = session.disks.measure_capacity()
+        starters.share(session.services.copy, description, private_bytes=capacity)
 
 
 def _require_file(target: Compose) -> Path:
@@ -155,7 +168,7 @@ def _require_file(target: Compose) -> Path:
 
 
 @contextmanager
-def _own_data(host: ComposeHost, disks: ClusterDisks) -> Iterator[ExitStack]:
+def _own_data(host: ComposeHost, session: ProxiedApplication) -> Iterator[ExitStack]:
     """Add the application's S3 endpoints and stores to `host`. The stack removes our data."""
     with ExitStack() as clients, ExitStack() as removal:
         endpoints = clients.enter_context(closing(host.s3_endpoints))
@@ -164,17 +177,17 @@ def _own_data(host: ComposeHost, disks: ClusterDisks) -> Iterator[ExitStack]:
         for name, settings in host.services.description.stores.items():
             store = DrivenStore(host.services, name, settings)
             host.driven.append(clients.enter_context(closing(store)))
-        removal.callback(_remove_bucket, host, disks)
+        removal.callback(_remove_bucket, host, session)
         yield removal
 
 
-def _remove_bucket(host: ComposeHost, disks: ClusterDisks) -> None:
+def _remove_bucket(host: ComposeHost, session: ProxiedApplication) -> None:
     if host.s3_endpoints.by_service:
         _revive(host)
-    remove_bucket(host.s3_endpoints, announce, disks.outlives_run)
+    remove_bucket(host.s3_endpoints, announce, session.may_keep_data)
 
 
-def _remove_keys(host: ComposeHost, store: DrivenStore, disks: ClusterDisks) -> None:
+def _remove_keys(host: ComposeHost, store: DrivenStore, session: ProxiedApplication) -> None:
     left = ""
 
     def is_done() -> bool:
@@ -185,7 +198,7 @@ def _remove_keys(host: ComposeHost, store: DrivenStore, disks: ClusterDisks) -> 
     if not store.is_kept:
         _revive(host)
     LIVE.wait_until(is_done, REMOVAL_TIMEOUT_S, every_s=1.0)
-    if left and disks.outlives_run(*store.containers):
+    if left and session.may_keep_data():
         announce(left)
 
 

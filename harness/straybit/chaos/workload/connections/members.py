@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
-from copy import copy
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from straybit.chaos.workload.connections.connection import Kind
@@ -39,19 +38,6 @@ def remove(store: Store, node: str) -> None:
         path.replicas = path.replicas - {node}
         path.shards = path.shards - {node}
         path.holders = {writer: without(nodes, node) for writer, nodes in path.holders.items()}
-
-
-def save(store: Store) -> Callable[[], None]:
-    """Return a function that undoes all later changes."""
-    nodes = store.nodes
-    copies = {path: copy(path) for path in _paths(store)}
-
-    def undo() -> None:
-        store.nodes = nodes
-        for path, earlier in copies.items():
-            vars(path).update(vars(earlier))
-
-    return undo
 
 
 def without(nodes: Iterable[str], node: str) -> tuple[str, ...]:

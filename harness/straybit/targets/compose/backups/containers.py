@@ -56,7 +56,7 @@ class DrillContainers:
             point = mount.destination.rstrip("/")
             if mount.is_writable and mount.type != "tmpfs":
                 mounts.writable.add(point)
-            is_own = mount.is_writable or mount.name in self._disks.created.names
+            is_own = mount.is_writable or mount.name in self._disks.volumes.names
             if mount.type == "volume" and is_own:
                 mounts.paths[point] = PurePosixPath(mount.name, subpaths.get(point, ""))
         return mounts

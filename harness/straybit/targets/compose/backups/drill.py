@@ -21,6 +21,7 @@ from straybit.targets.compose.backups.revival import Revival
 from straybit.targets.compose.backups.scope import DisasterScope
 from straybit.targets.compose.description.backups import EXAMPLE
 from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.data_folders import list_unmounted
 from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.store_drivers.driven_backup import DrivenBackup
 from straybit.targets.compose.system.node_disks import explaining
@@ -87,7 +88,7 @@ class ContainerDrill:
         self._revival = Revival(system, services.copy, scope, self._stores.answer)
 
     def _require_volumes(self) -> None:
-        unmounted = self._system.disks.finder.unmounted_data(self._scope.stores)
+        unmounted = list_unmounted(self._services, self._scope.stores, self._host.save_points())
         for name, (folder, *_) in unmounted.items():
             raise VolumeRefusedError(
                 f"{name} keeps data in {folder.path}, which is in no volume, and so out of a "
@@ -101,8 +102,8 @@ class ContainerDrill:
         if lacking := sorted(set(map(service_of, with_data)).difference(described)):
             entries = ", ".join(f"{name}: {{}}" for name in lacking)
             raise VolumeRefusedError(
-                f"it has to compare your files. That needs `copy: true`, and `own_data` with "
-                f"`{entries}`"
+                f"it has to compare your files. That needs `own_data` with `{entries}`, "
+                "and no `copy: false`"
             )
 
     def _find_folders(self) -> StoreFolders:
@@ -115,12 +116,12 @@ class ContainerDrill:
         """See Drill."""
         disks = self._system.disks
         with self._explaining():
-            if disks.is_protected and not disks.has_disaster:
+            if disks.has_had_fault and not disks.has_disaster:
                 raise VolumeRefusedError("it needs a test without other faults of disks. Split it")
             for name in self._services.names:
                 if not self._services.running(name):
                     raise VolumeRefusedError(f"{name} is not running. End that fault first")
-            disks.set_aside(self._scope.victims)
+            disks.prepare_new_containers()
             disks.has_disaster = True
             if not self.is_whole:
                 self._folders = self._find_folders()
@@ -136,7 +137,7 @@ class ContainerDrill:
                 self._folders.remove_backups()
 
     def _find_data_points(self) -> dict[str, set[str]]:
-        mounts = self._system.disks.finder.current().mounts
+        mounts = self._system.disks.nodes()
         return {
             name: {point for point, volume in mounts.get(name, {}).items() if volume}
             for name in self._scope.victims

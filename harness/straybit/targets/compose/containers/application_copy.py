@@ -12,7 +12,6 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import ComposeCall
 from straybit.targets.compose.containers.application import PROJECT, Application
-from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
 
@@ -21,7 +20,7 @@ FindBreaches = Callable[[Mapping[str, Any], Collection[str]], Iterable[str]]
 
 
 class ApplicationCopy(Application):
-    """The project in `file`, whose content is `model`. It is sealed if it has a `gate`.
+    """The project in `file`, whose content is `model`.
 
     Its own `model` also has the description, and the `ports` that the original publishes.
     """
@@ -102,8 +101,3 @@ class ApplicationCopy(Application):
                 "which is not part of the copy"
             )
         self._separate_ids.add(id)
-
-
-def sealed_copy(application: ContainerGroup) -> ApplicationCopy | None:
-    """Return the application if it is a sealed copy."""
-    return application if isinstance(application, ApplicationCopy) and application.gate else None

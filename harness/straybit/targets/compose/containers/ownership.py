@@ -5,7 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 from collections.abc import Callable, Collection
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from tempfile import gettempdir
 from typing import IO
@@ -19,7 +19,7 @@ from straybit.backends.containers.guardian import Action, Guardian, Teardown
 from straybit.backends.containers.new_volumes import NewVolumes
 from straybit.backends.containers.owner import RUN
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
+from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.errors import StartError
 
@@ -34,16 +34,10 @@ _STOP_UNDO = "application"
 
 @dataclass(frozen=True, kw_only=True)
 class CreatedVolumes:
-    """The volumes that straybit has created, and what it removes at the end."""
+    """What straybit has created for an application, and removes at the end."""
 
-    names: frozenset[str] = frozenset()
-    temporary: frozenset[str] = frozenset()
-    """All of them, apart from any that compose has given to a container that stays."""
-    temporary_services: frozenset[str] = frozenset()
-    """The services whose containers are removed."""
     are_temporary: bool = False
     """Whether the application had neither containers nor volumes."""
-    copies: Copies = field(default_factory=Copies)
     removal: NewVolumes | None = None
     """What the guardian looks for at the end, unless it is a copy."""
 
@@ -92,13 +86,12 @@ def start(
     old_services = set(map(application.service_in, application.summaries()))
     new_services = frozenset(application.model["services"]) - old_services
 
-    def plan_cleanup() -> frozenset[str]:
+    def plan_cleanup() -> None:
         """Record the anonymous volumes so far, since a new container may leave one behind."""
         nonlocal volumes
         volumes = msgspec.structs.replace(volumes, names=volumes.find(engine))
         only = new_services if old_services else None
         guardian.set_undo(_STOP_UNDO, _cleanup_of(application, volumes, only=only))
-        return volumes.names
 
     plan_cleanup()
     if not old_services:  # compose would replace them, and their own layers may hold data
@@ -106,19 +99,11 @@ def start(
         plan_cleanup()
         adjust()
     _bring_up(application, guardian)
-    names = plan_cleanup()
+    plan_cleanup()
     application.adopt_running_files()
 
-    summaries = application.summaries()
-    staying = [one for one in summaries if application.service_in(one) in old_services]
     had_volumes = any(volume.get("name") in earlier for volume in declared)
-    return CreatedVolumes(
-        names=names,
-        temporary=names.difference(*(summary.volumes for summary in staying)),
-        temporary_services=new_services,
-        are_temporary=not (old_services or had_volumes),
-        removal=volumes,
-    )
+    return CreatedVolumes(are_temporary=not (old_services or had_volumes), removal=volumes)
 
 
 def _bring_up(application: Application, guardian: Guardian) -> None:

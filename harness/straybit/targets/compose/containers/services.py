@@ -24,7 +24,7 @@ from straybit.stores.facts import KnownStore
 from straybit.stores.references import LoginSource
 from straybit.stores.roles import store_in
 from straybit.target import Exit
-from straybit.targets.compose.containers.application_copy import sealed_copy
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.image import proxy_image
@@ -63,8 +63,8 @@ class ComposeServices(ComposeContainers):
         *,
         is_attached: bool = True,
     ) -> None:
-        self.copy = sealed_copy(application)
-        """The application, if that is a sealed copy. Nothing in it needs a permission."""
+        self.copy = application if isinstance(application, ApplicationCopy) else None
+        """The application, if that is a copy. Nothing in it needs a permission."""
         super().__init__(
             application,
             route,

@@ -11,7 +11,4 @@ The copy's networks are internal, and the engine's host has no address in them. 
 in a container, that holds from the first moment, and after straybit's death. straybit gets in
 through the `gate`, a container in all these networks.
 `separation` checks each container before it starts, whatever the other modules have planned.
-
-A description that works in place, and has `copy_mounts`, gets the same copy without the seal.
-That one has the name, the networks and the ports of the original, which has no containers then.
 """

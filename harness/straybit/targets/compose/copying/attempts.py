@@ -27,8 +27,8 @@ from straybit.targets.compose.errors import StartError
 from straybit.waiting import waiting_for
 
 IN_PLACE = (
-    "To test your own containers instead, draft a suite with `straybit init --in-place`, "
-    "which has no `copy: true`."
+    "To let faults hit your own containers and their data instead, write `copy: false` in "
+    "x-straybit, as `straybit init --in-place` does."
 )
 PRIVILEGES = "A copy runs on private disks. One container gets SYS_ADMIN and loop devices for that."
 
@@ -39,13 +39,10 @@ class CopyStarter:
     Methods raise TargetError and BackendError.
     """
 
-    def __init__(self, seed: Seed, say: Callable[[str], None], *, is_sealed: bool) -> None:
-        if seed.why_empty and not is_sealed:
-            raise TargetError(f"Your data cannot be copied: {seed.why_empty}. Use less data.")
+    def __init__(self, seed: Seed, say: Callable[[str], None]) -> None:
         self.seed = seed
         self._original = seed.original
         self._services = seed.original.model["services"]
-        self.is_sealed = is_sealed
         self.say = say
         self._said: set[str] = set()
         self._pid_files = set(list_pid_files(seed))
@@ -71,13 +68,7 @@ class CopyStarter:
             self._begin(may_call=description.may_call)
         while True:
             self._require_described(description)
-            project = CopyProject(
-                self.seed,
-                description,
-                guardian,
-                concessions=self._concessions,
-                is_sealed=self.is_sealed,
-            )
+            project = CopyProject(self.seed, description, guardian, concessions=self._concessions)
             with clean_up_on_error(project.close), waiting_for("the copy to start"):
                 project.create()
                 if on_private_disks:
@@ -126,7 +117,7 @@ class CopyStarter:
 
     def _must_run(self, project: CopyProject) -> set[str]:
         """Of an application that is down, any service without data may be a job."""
-        if self._original.running and self.is_sealed:
+        if self._original.running:
             return set(map(service_of, self._original.running))
         with_data = (one.part for one in self.seed.parts if one.is_data and one.size)
         holders = {service for part in with_data for service in part.services}
@@ -143,7 +134,7 @@ class CopyStarter:
         """Return the least that may let these containers work, or None if nothing can."""
         now = self._concessions
         services = set(map(service_of, failed))
-        if not (services and self.is_sealed and self.may_concede):
+        if not (services and self.may_concede):
             return None
         exited = {service_of(name) for name, one in failed.items() if _has_exited(one)}
         stale = {one for one in self._pid_files if one.service in exited}
@@ -198,10 +189,9 @@ class CopyStarter:
         if why := self._concessions.why_empty:
             lines.append(f"Your data is not tested, and the copy has started empty: {why}.")
         lines += self._original.describe_missed_mounts(project.wanted)
-        if self.is_sealed:
-            lines += _describe_blocked(project.blocked_hosts())
-            subnets = self._original.subnets.values()
-            lines += describe_outside_addresses(self._original.application.model, subnets)
+        lines += _describe_blocked(project.blocked_hosts())
+        subnets = self._original.subnets.values()
+        lines += describe_outside_addresses(self._original.application.model, subnets)
         return lines
 
 

@@ -72,10 +72,6 @@ class Part:
         """The services that mount it."""
         return {use.service for use in self.uses}
 
-    def is_among(self, points: Mapping[str, Collection[str]]) -> bool:
-        """Return whether it is mounted at one of these points, which are by service."""
-        return any(use.point in points.get(use.service, ()) for use in self.uses)
-
 
 def list_uses(model: Model, containers: Mapping[str, ContainerDetails]) -> list[Use]:
     """Return all mounts that have files on a disk. `containers` show the anonymous volumes."""
@@ -246,10 +242,6 @@ class MountPlan:
             for source, part in self.parts.items()
             if source in mounted or any(map(source.is_inside, mounted))
         ]
-
-    def share(self, part: Part) -> None:
-        """Let all services read the original of a part, and none write to it."""
-        del self.parts[part.source]
 
     def mounts_of(self, name: str, files: Mapping[Source, str]) -> list[dict[str, Any]]:
         """Return the `volumes` of a service. `files` has the path of each copied file."""

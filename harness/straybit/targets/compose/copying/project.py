@@ -26,8 +26,7 @@ from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.chaos.history.visitor import names_visitor
 from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
-from straybit.targets.compose.containers.engine_volumes import Copies, list_volumes
-from straybit.targets.compose.containers.ownership import CreatedVolumes
+from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.copying.blocked import blocked_hosts
 from straybit.targets.compose.copying.filling import Filling, PidFile
 from straybit.targets.compose.copying.gate import Gate
@@ -51,6 +50,7 @@ from straybit.targets.compose.description.description import (
 )
 from straybit.targets.compose.description.reach import parse_hosts
 from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.copy_disks import CopyVolumes
 from straybit.targets.compose.disks.private_disks import PrivateDisks, needs_of
 from straybit_faults.disk.copy_protocol import COPIED_FILE
 from straybit_faults.disk.private.protocol import DiskNeeds
@@ -83,7 +83,6 @@ class CopyProject:
         guardian: Guardian,
         *,
         concessions: Concessions,
-        is_sealed: bool,
     ) -> None:
         self._seed = seed
         self._original = original = seed.original
@@ -92,8 +91,7 @@ class CopyProject:
         self._guardian = guardian
         self._concessions = concessions
         self.has_data = seed.has_data and not concessions.why_empty
-        self._prefix = f"{original.application.project}-copy-{secrets.token_hex(3)}"
-        self._project = self._prefix if is_sealed else original.application.project
+        self._project = f"{original.application.project}-copy-{secrets.token_hex(3)}"
         # `straybit sweep` goes by the alphabet, and must first remove the runs that use this one.
         self._run = f"straybit-{self._project}-under-test"
         self._labels = {RUN: self._run, OWNER: this_owner()}
@@ -107,9 +105,7 @@ class CopyProject:
             original.application.model["services"] if concessions.why_empty else original.wanted
         )
         self.wanted = [name for name in wanted if name in self._services]
-        self.gate = None
-        if is_sealed:
-            self.gate = Gate(self._engine, guardian, image=seed.image, labels=self._labels)
+        self.gate = Gate(self._engine, guardian, image=seed.image, labels=self._labels)
         self._volumes: dict[str, str] = {}
         self._files: dict[Source, str] = {}
         self._anonymous: set[str] = set()
@@ -128,7 +124,7 @@ class CopyProject:
             seed=self._seed,
             guardian=self._guardian,
             labels=self._labels,
-            subnets=seal.subnets if seal else {},
+            subnets=seal.subnets,
             omitted=self._concessions.pid_files,
             has_data=self.has_data,
         )
@@ -138,13 +134,13 @@ class CopyProject:
             paths=self._files.values(),
             special_points=self._special_points(),
             earlier_volumes=earlier_volumes,
-            networks=seal.networks.values() if seal else None,
+            networks=seal.networks.values(),
         )
         self._write_file(seal)
         self._guardian.set_undo(_UNDO_KEY, self._removal())
 
         self._guardian.do(self.application.compose("create", *self.wanted))
-        if seal and self.has_data:
+        if self.has_data:
             give_identities(self.application, self._guardian, dict(self._identities(seal)))
         containers = self.containers()
         self._note_anonymous_volumes()
@@ -163,10 +159,10 @@ class CopyProject:
         for name, container in self.containers().items():
             if store := self._original.stores.get(service_of(name)):
                 needs |= dict.fromkeys(container.volumes, needs_of(store))
-        covers = Covers(self._seed.image, tuple(names), is_copy=True)
+        covers = Covers(self._seed.image, tuple(names))
         try:
             self.private_disks = PrivateDisks(
-                self._engine, self._guardian, self._project, covers, may_link=True, needs=needs
+                self._engine, self._guardian, self._project, covers, needs=needs
             )
         except VolumeRefusedError as error:
             self.private_disks = str(error)
@@ -185,15 +181,13 @@ class CopyProject:
 
     def blocked_hosts(self) -> dict[str, list[str]]:
         """Return the hosts that each service has called in vain, also after `close`."""
-        if self.gate is not None and (lookups := self.gate.lookups()):
+        if lookups := self.gate.lookups():
             self._blocked = blocked_hosts(lookups, self.containers(), self._original.model)
         return self._blocked
 
     # -- networks ----------------------------------------------------------------------------------
 
-    def _seal(self) -> Seal | None:
-        if self.gate is None:
-            return None
+    def _seal(self) -> Seal:
         keys = {key for service in self._services.values() for key in networks_of(service)}
         fixed = self._original.subnets if self._depends_on_addresses() else {}
         seal = self.gate.open(sorted(keys) or ["default"], fixed=fixed)
@@ -244,7 +238,7 @@ class CopyProject:
         declared = self._original.model.get("volumes") or {}
         in_memory = {key: one["driver_opts"] for key, one in declared.items() if is_in_memory(one)}
         for key in [*(part.key for part in parts), *in_memory]:
-            name = self._volumes[key] = f"{self._prefix}_{key}"
+            name = self._volumes[key] = f"{self._project}_{key}"
             labels = {**self._labels, PROJECT: self._project, _VOLUME_KEY: key}
             options = [f"--label={label}={value}" for label, value in labels.items()]
             options += [f"--opt={one}={value}" for one, value in in_memory.get(key, {}).items()]
@@ -256,11 +250,11 @@ class CopyProject:
                 self._files[part.source] = f"{folder}/{COPIED_FILE}"
 
     def _special_points(self) -> set[str]:
-        """A sealed copy has no service with a socket or a device that leads anywhere."""
+        """A copy has no service with a socket or a device that leads anywhere."""
         uses = self._seed.plan.special_uses
         return {use.point for use in uses if use.service in self._services}
 
-    def _write_file(self, seal: Seal | None) -> None:
+    def _write_file(self, seal: Seal) -> None:
         plan = CopyModel(
             original=self._original.model,
             project=self._project,
@@ -278,7 +272,7 @@ class CopyProject:
             self._file,
             model,
             ports={name: one.get("ports") or [] for name, one in self._services.items()},
-            gate=self.gate.id if self.gate else "",
+            gate=self.gate.id,
             find_breaches=self._belongings.find_breaches,
         )
         with_jobs = self._original.with_jobs(self.wanted, among=self._services)
@@ -303,25 +297,16 @@ class CopyProject:
             added_volumes=self._description.add_volumes.get(service, ()),
         )
 
-    def created_volumes(self) -> CreatedVolumes:
+    def own_volumes(self) -> CopyVolumes:
         """Return what the faults of disks may use."""
-        with_data, others = set[str](), set[str]()
+        folders = set()
         for part in self._seed.plan.parts.values():
-            if part.is_file or any(use.key or use.container for use in part.uses):
-                continue
-            is_listed = part.is_among(self._description.copy_mounts)
-            (with_data if is_listed else others).add(self._volumes[part.key])
-        names = frozenset([*self._volumes.values(), *self._anonymous])
-        return CreatedVolumes(
-            names=names,
-            temporary=names,
-            temporary_services=frozenset(map(service_of, self._services)),
-            are_temporary=True,
-            copies=Copies(
-                data=frozenset(with_data),
-                others=frozenset(others),
-                files=frozenset(self._files.values()),
-            ),
+            if not (part.is_file or any(use.key or use.container for use in part.uses)):
+                folders.add(self._volumes[part.key])
+        return CopyVolumes(
+            names=frozenset([*self._volumes.values(), *self._anonymous]),
+            folders=frozenset(folders),
+            private=self.private_disks,
         )
 
     # -- the end -----------------------------------------------------------------------------------
@@ -334,18 +319,13 @@ class CopyProject:
         self._guardian.set_undo(_UNDO_KEY, self._removal())
 
     def _removal(self) -> list[Action]:
-        actions: list[Action] = []
-        if self.gate is None and self._file.exists():
-            actions.append(self.application.compose("down", "--timeout=0"))
-        actions.append(Removal(self._run))
+        actions: list[Action] = [Removal(self._run)]
         if self._anonymous:
             actions.append(DockerCall(("volume", "rm", "--force", *self._anonymous), may_fail=True))
         return [*actions, FolderRemoval(str(self._file.parent))]
 
     def close(self) -> None:
         """Remove the containers now, so that nothing has to stop them gently; or keep them."""
-        if self.gate is None:
-            return
         if isinstance(self.private_disks, PrivateDisks):
             self.private_disks.agent.close()
         with closing(self.gate), suppress(EngineError):

@@ -13,6 +13,7 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.copying.addresses import address_variables
+from straybit.targets.compose.copying.attempts import IN_PLACE
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.reach import describe_reach
 
@@ -51,11 +52,13 @@ def require_copy(application: Application, description: Description) -> None:
     if description.copy:
         return
     if description.prepare:
-        raise TargetError("`prepare` would change your own data. Add `copy: true` to x-straybit.")
+        raise TargetError(
+            "`prepare` would change your own data. Remove either it or `copy: false`."
+        )
     for key, commands in description.commands.items():
         if any(map(names_visitor, commands)) and VISITOR not in application.model["services"]:
             raise TargetError(
-                f"`{key}` names the visitor, which only a copy has. Add `copy: true` to x-straybit."
+                f"`{key}` names the visitor, which only a copy has. Remove `copy: false`."
             )
 
 
@@ -64,7 +67,7 @@ def check_reach(application: Application, description: Description, *, has_funct
     require_copy(application, description)
     if not description.copy:
         if description.may_call:
-            announce("`may_call` has no effect without `copy: true`.")
+            announce("`may_call` has no effect with `copy: false`.")
         return
     if description.may_call:
         announce(describe_reach(description.may_call))
@@ -76,6 +79,7 @@ def check_reach(application: Application, description: Description, *, has_funct
             f" Or use the copy's addresses, with two dollar signs: {', '.join(variables)}. "
             f"For example: curl -fsS http://{variables[0]}/"
         )
+    advice += f"\n{IN_PLACE}"
     if application.summaries(*STARTED):
         raise TargetError(
             f"`traffic` runs on this machine, and would reach your own containers, "

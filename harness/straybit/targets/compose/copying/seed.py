@@ -55,7 +55,6 @@ class SeededPart:
 class Seed:
     """Takes it, and keeps it until `close`. Raises TargetError and BackendError.
 
-    Unless it is for a sealed copy, a folder without data is shared read-only if it does not fit.
     `owner` identifies the process for whose life it is needed.
     """
 
@@ -67,7 +66,6 @@ class Seed:
         image: str,
         *,
         description: Description,
-        is_sealed: bool,
         say: Callable[[str], None],
         owner: str,
     ) -> None:
@@ -87,7 +85,6 @@ class Seed:
         self.removal: list[FolderRemoval | Removal] = []
         self._owner = owner
         self._description = description
-        self._is_sealed = is_sealed
         self._say = say
         self._cleanup = ExitStack()
         with clean_up_on_error(self.close), waiting_for("the application's files to be read"):
@@ -176,9 +173,8 @@ class Seed:
 
     def _follow(self, plan: MountPlan, *, missing: set[Source]) -> None:
         self.plan, self.missing = plan, missing
-        if self._is_sealed:
-            reasons = dict(self._find_ways_out())
-            self.left_out = with_borrowers(reasons, self.original.model["services"])
+        reasons = dict(self._find_ways_out())
+        self.left_out = with_borrowers(reasons, self.original.model["services"])
 
     def _find_ways_out(self) -> Iterator[tuple[str, str]]:
         services = self.original.model["services"]
@@ -201,7 +197,7 @@ class Seed:
         )
         measured = agent.ask(request, PartSize)
         is_volume = part.source.is_volume and bool(writers)
-        is_data = measured.has_marker or is_volume or part.is_among(self._description.copy_mounts)
+        is_data = measured.has_marker or is_volume
         return SeededPart(part=part, name=name, size=measured.size, is_data=is_data)
 
     def _choose(self, parts: list[SeededPart], agent: AgentProcess) -> None:
@@ -209,8 +205,6 @@ class Seed:
         room = agent.ask(protocol.MeasureRoom(), Room)
         self._require_reserves(room)
         max_bytes = min(MAX_VOLUME_BYTES, (room.disk - DISK_RESERVE_BYTES) // 2)  # seed and copy
-        if not self._is_sealed:
-            parts = self._share_largest(parts, max_bytes)
         try:
             self._read_layers(max_bytes - sum(one.size for one in parts))
         except LayerTooLargeError:
@@ -224,15 +218,6 @@ class Seed:
                 self.why_empty += f". The copy of {largest} is empty, too"
         self.parts = parts
         self.plan.with_settings = {one.part.source for one in parts if one.size and not one.is_data}
-
-    def _share_largest(self, parts: list[SeededPart], max_bytes: int) -> list[SeededPart]:
-        """Return the parts that are still to be copied."""
-        parts = sorted(parts, key=lambda one: (not one.is_data, one.size))
-        while sum(one.size for one in parts) > max_bytes and not parts[-1].is_data:
-            largest = parts.pop().part
-            self.plan.share(largest)
-            self._say(f"Mounting {largest} read-only, since it is too large for a copy.")
-        return parts
 
     def _require_reserves(self, room: Room) -> None:
         if room.disk < DISK_RESERVE_BYTES:

@@ -19,7 +19,7 @@ _NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
 class Belongings:
     """The names of the copy's own `volumes` and `networks`, and the paths that it may write to.
 
-    `earlier_volumes` existed before it. Without `networks`, it is not sealed.
+    `earlier_volumes` existed before it.
     """
 
     volumes: Collection[str]
@@ -27,15 +27,13 @@ class Belongings:
     special_points: Collection[str]
     """Where something is mounted that stores nothing, such as /dev/null."""
     earlier_volumes: Collection[str]
-    networks: Collection[str] | None
+    networks: Collection[str]
 
     def find_breaches(self, container: Mapping[str, Any], ids: Collection[str]) -> Iterator[str]:
         """Yield a clause for each. `ids` are those of the copy's containers."""
         for mount in container["Mounts"]:
             if mount["RW"] and not self._is_own(mount):
                 yield f"it can write to {mount.get('Name') or mount['Source']}"
-        if self.networks is None:
-            return
         for network in container["NetworkSettings"]["Networks"] or ():
             if network not in (*self.networks, "none"):
                 yield f"it is in the network {network}"

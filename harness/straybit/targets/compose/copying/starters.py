@@ -38,15 +38,10 @@ class CopyStarters:
         self._cleanup = ExitStack()
 
     def get(
-        self,
-        application: Application,
-        description: Description,
-        say: Callable[[str], None],
-        *,
-        is_sealed: bool = True,
+        self, application: Application, description: Description, say: Callable[[str], None]
     ) -> CopyStarter:
         """Return the starter of an application. Raises TargetError and BackendError."""
-        key = _key_of(application, is_sealed=is_sealed)
+        key = _key_of(application)
         if key in self._starters:
             return self._starters[key]
         engine = self._cleanup.enter_context(closing(find_engine()))
@@ -57,9 +52,9 @@ class CopyStarters:
         else:
             owner = self.keeper.owner if self.keeper else this_owner()
             original = _read_original(application.on_engine(engine), say)
-            seed = _take_seed(original, description, say, is_sealed=is_sealed, owner=owner)
+            seed = _take_seed(original, description, say, owner=owner)
             self._cleanup.callback(seed.close)
-            self._starters[key] = CopyStarter(seed, say, is_sealed=is_sealed)
+            self._starters[key] = CopyStarter(seed, say)
         return self._starters[key]
 
     def share(self, copy: ApplicationCopy, description: Description, *, private_bytes: int) -> None:
@@ -69,7 +64,7 @@ class CopyStarters:
         """
         if self.keeper is None or self.keeper.find_seed():
             return
-        key = _key_of(copy.original, is_sealed=True)
+        key = _key_of(copy.original)
         starter = self._starters[key]
         seed = starter.seed
         footprint = measure_footprint(
@@ -90,8 +85,8 @@ class CopyStarters:
         self._cleanup.close()
 
 
-def _key_of(application: Application, *, is_sealed: bool) -> str:
-    return repr([application.engine.host, application.model, is_sealed])
+def _key_of(application: Application) -> str:
+    return repr([application.engine.host, application.model])
 
 
 def _pack(starter: CopyStarter) -> bytes:
@@ -130,16 +125,11 @@ def _read_original(application: Application, say: Callable[[str], None]) -> Orig
 
 
 def _take_seed(
-    original: Original,
-    description: Description,
-    say: Callable[[str], None],
-    *,
-    is_sealed: bool,
-    owner: str,
+    original: Original, description: Description, say: Callable[[str], None], *, owner: str
 ) -> Seed:
     application = original.application
     image = proxy_image(application.engine, say)
-    seed = Seed(original, image, description=description, is_sealed=is_sealed, say=say, owner=owner)
+    seed = Seed(original, image, description=description, say=say, owner=owner)
     lacks_folder = any(not source.is_volume for source in seed.missing)
     if lacks_folder and (warning := explain_missing_mounts(application.model, image)):
         say(warning)

@@ -8,18 +8,28 @@ from pathlib import Path
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
-from straybit.targets.compose.description.files import read_text
+from straybit.targets.compose.description.files import default_override, read_text
+from straybit.targets.compose.description.links import Model
 
 _WRITE_KEY = re.compile(r"""(?s)x-straybit.*\bwrite["']?\s*:""")
 
 
 def asks_for_copy(file: Path) -> bool:
-    """Return whether this file itself has `copy: true`. Only compose reads variables and others."""
+    """Return whether a description certainly runs on a copy. Only compose reads variables."""
     try:
         content = YAML(typ="base").load(read_text(file))
-        return content["x-straybit"]["copy"].lower() == "true"  # type: ignore[no-any-return]
-    except (YAMLError, LookupError, TypeError, AttributeError):  # the start of a test reports it
+        compose_file = file.parent / content.get("x-straybit-for", file.name)
+        files = {file, compose_file, *filter(None, [default_override(compose_file)])}
+        return all(_allows_copy(YAML(typ="base").load(read_text(one))) for one in files)
+    except (YAMLError, TypeError, AttributeError):  # the start of a test reports it
         return False
+
+
+def _allows_copy(content: Model) -> bool:
+    described = content.get("x-straybit") or {}
+    if "copy" in described:
+        return str(described["copy"]).lower() == "true"
+    return "<<" not in described
 
 
 def may_have_writes(file: Path) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TypeVar
 
@@ -23,7 +23,6 @@ from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.description.errors import DescriptionError, shown, unknown_key
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
-from straybit.targets.compose.description.mounts import bind_mounts_of
 from straybit.targets.compose.description.own_data import OwnDataSettings
 from straybit.targets.compose.description.source import Source
 from straybit_faults.names import suggest_alternatives
@@ -36,6 +35,8 @@ FILES_KEY = f"{KEY}-files"
 _FOR_VISITOR = ("prepare", "healthy", "traffic")
 _PAIR = ("write", "read")
 """The visitor may have several of these, as in `visitor/upload`."""
+IGNORED_KEYS = ("may_restore", "copy_mounts")
+"""Stored descriptions have these permissions, which a copy does not need."""
 
 T = TypeVar("T")
 
@@ -90,15 +91,13 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `read` has commands that print every stored id. That of the visitor may ask for only one.
     `put`, `get` and `delete` have commands that store `$VALUE` under `$KEY`, print it, remove it.
     `leader` has commands that succeed only in the leader.
-    `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
     `keeps_data_for` is the age, such as `40s`, from which the ids of `write` may expire.
     `stores` has the stores that straybit has a driver for, by their names.
-    `copy_mounts` has the mount points of each service whose folders are replaced by copies.
-    `add_volumes` has the folders of each service that get a temporary volume, if they have none.
+    `add_volumes` has the folders of each service that get a volume in a copy, if they have none.
     `callers` has the services of the application that must work again after a fault.
     `backups` has the commands that back up and restore each store, group or service.
     With `only_checks`, other complaints in a log are no detections, even without any `checks`.
-    With `copy`, the tests run on a sealed copy of the application.
+    Unless `copy` is false, the tests run on a sealed copy of the application.
     With `may_pause`, the original may be paused for that, if it never rests.
     `may_call` has the hosts outside that the copy may call.
     `prepare` has commands that run once on each copy: one for the visitor, or by service.
@@ -121,18 +120,16 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     write: dict[str, str] = {}
     read: dict[str, str] = {}
     leader: dict[str, str] = {}
-    may_restore: tuple[str, ...] = ()
     keeps_data_for: str | float | None = None
     only_checks: bool = False
     put: dict[str, str] = {}
     get: dict[str, str] = {}
     delete: dict[str, str] = {}
     stores: dict[str, StoreSettings] = {}
-    copy_mounts: dict[str, tuple[str, ...]] = {}
     add_volumes: dict[str, tuple[str, ...]] = {}
     callers: dict[str, CallerSettings] = {}
     backups: dict[str, BackupSettings] = {}
-    copy: bool = False
+    copy: bool = True
     may_pause: bool = False
     may_call: tuple[str, ...] = ()
     prepare: str | dict[str, str] = {}
@@ -170,6 +167,15 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return {service: store for store in self.stores.values() for service in store.nodes}
 
     @property
+    def replica_sets(self) -> list[Collection[str]]:
+        """The sets of services whose data is read by the same driver or command."""
+        sets: list[Collection[str]] = [store.nodes for store in self.stores.values()]
+        for commands in (self.read, self.get, self.state):
+            for command in set(commands.values()):
+                sets.append([service for service, own in commands.items() if own == command])
+        return sets
+
+    @property
     def described_services(self) -> set[str]:
         """The services without which a test cannot do what it says."""
         proxies = (store.proxies for store in self.stores.values())
@@ -205,18 +211,16 @@ _EXAMPLES = {
     "write": "{nodes: COMMAND $$ID}",
     "read": "{nodes: COMMAND}",
     "leader": "{nodes: COMMAND}",
-    "may_restore": "[db]",
     "keeps_data_for": "40s",
     "only_checks": "true",
     "put": "{nodes: COMMAND $$KEY $$VALUE}",
     "get": "{nodes: COMMAND $$KEY}",
     "delete": "{nodes: COMMAND $$KEY}",
     "stores": stores.EXAMPLE,
-    "copy_mounts": "{db: [/data]}",
     "add_volumes": "{db: [/data]}",
     "callers": callers.EXAMPLE,
     "backups": backups.EXAMPLE,
-    "copy": "true",
+    "copy": "false",
     "may_pause": "true",
     "may_call": reach.EXAMPLE,
     "prepare": "COMMAND",
@@ -231,8 +235,6 @@ _OTHER_KEYS_BY_SERVICE = (
     "tls",
     "sqlite",
     "exclude",
-    "may_restore",
-    "copy_mounts",
     "add_volumes",
     "callers",
     "own_data",
@@ -290,18 +292,16 @@ def _combine(model: Model, overrides: Description) -> Description:
         delete=_by_service(in_file.delete, groups),
         leader=_by_service(in_file.leader, groups),
         stores=stores.with_services(in_file.stores, groups),
-        copy_mounts=_points_by_service(in_file.copy_mounts, groups),
         add_volumes=_points_by_service(in_file.add_volumes, groups),
         callers=_by_service(in_file.callers, groups),
         own_data=_by_service(in_file.own_data, groups),
         backups=in_file.backups,
-        copy=in_file.copy,
+        copy=in_file.copy and overrides.copy,
         may_pause=in_file.may_pause or overrides.may_pause,
         may_call=in_file.may_call,
         prepare=_by_service(in_file.commands["prepare"], groups),
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
-        may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
     )
     _validate(description, model)
     return description
@@ -364,6 +364,7 @@ def description_as_written(model: Model) -> Description:
     values = json.loads(unescaped)
     if not isinstance(values, dict):
         raise DescriptionError(f"{KEY} must be a mapping. Its keys are {', '.join(_EXAMPLES)}.")
+    values = {key: value for key, value in values.items() if key not in IGNORED_KEYS}
     types = forms.field_types(Description)
     for key, value in values.items():
         if key not in types:
@@ -424,8 +425,6 @@ def _validate(description: Description, model: Model) -> None:
         _require_known(names, [*model["services"], *description.groups, *visitors], [key])
     key_holders = [settings.keys_from for settings in description.s3.values() if settings.keys_from]
     _require_known(key_holders, list(model["services"]), ["s3"])
-    for service, points in description.copy_mounts.items():
-        _require_bind_mounts(service, points, model["services"][service])
     for service, points in description.add_volumes.items():
         if not all(point.startswith("/") for point in points):
             message = f"add_volumes: write the whole path of a folder in {service}, such as /data."
@@ -444,18 +443,6 @@ def _validate_patterns(description: Description) -> None:
         if re.search(pattern, ""):
             message = f"checks: the pattern of {check}, {gate.mask(pattern)!r}, matches any line."
             raise DescriptionError(message, ["checks", check])
-
-
-def _require_bind_mounts(name: str, points: Iterable[str], service: Model) -> None:
-    """Nothing may be known about a service that is running already."""
-    known = bind_mounts_of(service)
-    for point in points if service else ():
-        if point not in known:
-            raise DescriptionError(
-                f"copy_mounts: {name} has no bind mount at {shown(point)}. "
-                f"Inside its container, it has these: {', '.join(known) or 'none'}.",
-                ["copy_mounts", name],
-            )
 
 
 def _require_pairs(description: Description) -> None:

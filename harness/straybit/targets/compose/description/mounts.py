@@ -28,7 +28,7 @@ def explain_missing_mounts(model: Model, image: str) -> str:
     """Name the first source of a bind mount that the engine lacks; return "" if there is none."""
     services = dict(_sources_with_content(model))
     for source in list(services)[:MAX_SOURCES]:
-        if _engine_lacks(source, image):
+        if engine_lacks(source, image):
             return (
                 f"The Docker engine does not see this machine's files, so {services[source]} gets "
                 f"an empty folder in place of {source}. Copy the files into the image, "
@@ -58,7 +58,7 @@ def _has_content(path: Path) -> bool:
         return False
 
 
-def _engine_lacks(source: Path, image: str) -> bool:
+def engine_lacks(source: Path, image: str) -> bool:
     """Return whether a path on the engine's host is missing, or an empty folder."""
     # Unlike --volume, --mount creates nothing.
     mount = f'--mount=type=bind,"source={source}",target=/mounted,readonly'

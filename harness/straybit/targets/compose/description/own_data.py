@@ -34,7 +34,7 @@ def find_mistakes(
     if own_data and not is_copy:
         message = (
             "own_data: straybit reads these files only in a copy. "
-            "Remove that key, or add `copy: true`."
+            "Remove either that key or `copy: false`."
         )
         yield DescriptionError(message, ["own_data"])
     for service, settings in own_data.items():

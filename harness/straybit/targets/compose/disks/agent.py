@@ -20,8 +20,10 @@ from straybit.backends.containers.engine import (
     client_environment,
     last_error_line,
 )
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.errors import UnsupportedError
+from straybit.targets.compose.containers.group import ContainerGroup
 from straybit_faults.disk.census_protocol import CensusRequest
 from straybit_faults.disk.copy_protocol import CopyRequest
 from straybit_faults.disk.drill_protocol import DrillRequest
@@ -123,7 +125,7 @@ class AgentProcess:
 class AgentContainer(AgentProcess):
     """The agent of bit rot, on these volumes.
 
-    It can only read, unless it `may_write` or has a `snapshot` volume.
+    It can only read, unless it `may_write` or has a `snapshot` volume to restore them from.
     `folders` has paths of the engine's host, which it reads as if they were volumes of these names.
     """
 
@@ -141,9 +143,14 @@ class AgentContainer(AgentProcess):
         words = [f"--mount=src={name},dst={VOLUMES}/{name},{options}" for name in volumes]
         words += [read_only_folder(path, name) for name, path in folders.items()]
         if snapshot:
-            words.append(f"--mount=src={snapshot},dst={SNAPSHOT}")
+            words.append(f"--mount=src={snapshot},dst={SNAPSHOT},volume-nocopy,readonly")
         words += ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.agent"]
         super().__init__([*CONFINEMENT, *words], labels)
+
+
+def agent_labels(application: ContainerGroup) -> dict[str, str]:
+    """Return the labels that make an agent's container part of this run."""
+    return {RUN: application.run_label, OWNER: this_owner()}
 
 
 def read_only_folder(path: str, name: str) -> str:

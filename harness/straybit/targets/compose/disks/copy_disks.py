@@ -1,133 +1,257 @@
-"""The volumes of a sealed copy. Nothing protects or restores them: a damaged copy is replaced."""
+"""The volumes of a copy, as the faults of disks see them. A damaged copy is replaced."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import AbstractContextManager, suppress
-
-import msgspec
+import itertools
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, closing, suppress
+from dataclasses import dataclass
+from ipaddress import ip_address
 
 from straybit.backends import BackendError
-from straybit.backends.containers.guardian import Guardian
+from straybit.backends.containers.guardian import Guardian, Removal
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.threads import DeferredSignals
-from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.disks import volumes
-from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
-from straybit.targets.compose.disks.cluster_disks import ONE_KIND, ClusterDisks
+from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError, agent_labels
+from straybit.targets.compose.disks.data_volumes import DataVolumes, find_data_volumes
 from straybit.targets.compose.disks.private_disks import PrivateDisks
-from straybit.targets.compose.disks.saved_volumes import agent_labels
+from straybit.targets.compose.disks.volumes import refuse_other_users, volumes_in
 from straybit_faults.disk import protocol
 from straybit_faults.disk.private.protocol import ListFull, MeasureCapacity
+from straybit_faults.disk.protocol import NodeMounts, StoredFile
+
+_SUBSTITUTES_UNDO = "substitutes"
+_ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"
 
 
-class CopyDisks(ClusterDisks):
-    """`private` has the disks on which the copy has started, or else the reason why it has none."""
+@dataclass(frozen=True, kw_only=True)
+class CopyVolumes:
+    """The `names` of a copy's own volumes. Its `folders` stand in for those of the original.
+
+    `private` has the disks on which the copy has started, or else the reason why it has none.
+    """
+
+    names: frozenset[str]
+    folders: frozenset[str]
+    private: PrivateDisks | str
+
+
+class CopyDisks:
+    """The only way to damage a volume. Methods raise VolumeRefusedError and BackendError."""
 
     def __init__(
-        self,
-        services: ComposeServices,
-        image: str,
-        *,
-        guardian: Guardian,
-        created: CreatedVolumes,
-        private: PrivateDisks | str,
+        self, services: ComposeServices, image: str, *, guardian: Guardian, volumes: CopyVolumes
     ) -> None:
-        super().__init__(services, image, guardian=guardian, created=created)
-        self._private = private
-        self._agent: AgentContainer | None = None
-        self._volumes: Collection[str] | None = None
+        self._services = services
+        self._application = services.application
+        self.image = image
+        self.guardian = guardian
+        self.volumes = volumes
+        self.save_points: Callable[[], Mapping[str, str]] = dict
+        """Returns where the data of some containers will be; see `DrivenStore`."""
+        self.cut_numbers = itertools.count()
+        self.is_damaged = False
+        """Whether a fault has changed its files or containers."""
+        self.has_disaster = False
+        self.is_spent = False
+        """Whether the next test needs another copy."""
+        self.agents = ExitStack()
+        """Ends the other agents that a test has started."""
+        self._start_order: Sequence[str] = []
+        self._run_without_disks = f"{self._application.run_label}-substitutes"
+        self._latest: tuple[list[str], DataVolumes] | None = None
+        self._rot_agent: AgentContainer | None = None
+        self._targets: Collection[str] | None = None
+        """The volumes that this test can damage; None before its first fault of a disk."""
         services.limits.find_others = self._describe_full_disks
 
+    # -- where the data is -------------------------------------------------------------------------
+
+    def find_data(self) -> DataVolumes:
+        """Return the same result until the test ends, or a container is replaced."""
+        services = self._services
+        ids = list(map(services.id_of, services.names))
+        if self._latest is None or self._latest[0] != ids:
+            data = find_data_volumes(
+                services, self.volumes.folders, image=self.image, save_points=self.save_points()
+            )
+            self._latest = ids, data
+        return self._latest[1]
+
+    def nodes(self) -> Mapping[str, NodeMounts]:
+        """Return the mounts of each container that has a volume for data."""
+        return self.find_data().mounts
+
+    def users_of(self, names: Collection[str]) -> list[str]:
+        """Return the containers that mount any of these volumes, even if only to read it."""
+        details = self._services.details
+        return [
+            name
+            for name in self._services.names
+            if any(mount.name in names for mount in details[name].mounts)
+        ]
+
+    def reading(self, names: Iterable[str]) -> AbstractContextManager[AgentContainer]:
+        """Start an agent that can only read these volumes."""
+        return closing(AgentContainer(self.image, names, labels=agent_labels(self._application)))
+
+    def files_with(self, data: bytes) -> dict[str, list[StoredFile]]:
+        """Return the files of each node that contain these bytes. This only reads."""
+        nodes = self.nodes()
+        with self.reading(volumes_in(*nodes.values())) as agent:
+            return {
+                name: agent.ask(protocol.FindFiles(mounts, data), list[StoredFile])
+                for name, mounts in nodes.items()
+            }
+
+    def matches_in(self, names: Collection[str], pattern: str) -> set[str]:
+        """Return the matches of a regular expression in the files of volumes. This only reads."""
+        if not names:
+            return set()
+        request = protocol.FindMatches({f"/{name}": name for name in names}, pattern)
+        with self.reading(names) as agent:
+            return agent.ask(request, set[str])
+
+    # -- before a fault ----------------------------------------------------------------------------
+
     @property
-    def _protected_volumes(self) -> Collection[str] | None:
-        return self._volumes
+    def has_had_fault(self) -> bool:
+        """Whether an earlier fault of this test has begun to work on its disks or containers."""
+        return self._targets is not None or self.is_damaged
 
-    def may_keep_data(self) -> bool:
-        """See ClusterDisks."""
-        return False
-
-    def outlives_run(self, *names: str) -> bool:
-        """See ClusterDisks."""
-        return False
-
-    def missing_permission(self) -> str:
-        """See ClusterDisks."""
-        return ""
-
-    def measure_capacity(self) -> int:
-        """Return how many bytes of the engine's disk its private disks can take."""
-        return (
-            0 if isinstance(self._private, str) else self._private.agent.ask(MeasureCapacity(), int)
+    def require_volumes(self, *names: str) -> None:
+        """Refuse a fault of the disks of these containers, unless it can reach their data."""
+        if self.has_disaster:
+            raise VolumeRefusedError("a test with a Disaster has no other fault of disks. Split it")
+        data = self.find_data()
+        if reason := data.describe_unreachable(names):
+            raise VolumeRefusedError(reason)
+        for name in names:
+            if name not in data.mounts:
+                raise VolumeRefusedError(
+                    f"{name} has no writable volume, and faults of disks need one. Give it a volume"
+                )
+        if self._targets is not None:
+            self._require_among(self._targets)
+        application = self._application
+        refuse_other_users(
+            application.engine, application.project, volumes_in(*data.mounts.values())
         )
 
-    def _describe_full_disks(self) -> Iterator[str]:
-        """The user's own disk would have had more room."""
-        if isinstance(self._private, PrivateDisks) and self._private.agent.is_running:
-            with suppress(BackendError, VolumeRefusedError):  # the next fault reports that
-                for volume in self._private.agent.ask(ListFull(), list[str]):
-                    users = ", ".join(self.users_of([volume])) or "a job"
-                    yield f"the private disk of {users} is full, although no fault has filled it"
+    def _require_among(self, targets: Collection[str]) -> None:
+        for name, mounts in self.nodes().items():
+            if not volumes_in(mounts).issubset(targets):
+                raise VolumeRefusedError(f"{name} has a new volume. Use a test of its own")
 
-    # -- before the first fault of a disk ----------------------------------------------------------
-
-    def save(self) -> None:
-        """See ClusterDisks."""
-        if self._agent is None and self._volumes is not None:
-            raise VolumeRefusedError(ONE_KIND)
-        self.require_restorable()
-        if self._agent is None:
+    def prepare_rot(self) -> None:
+        """Get ready for bit rot, and start the `agent`."""
+        if self._rot_agent is None and self._targets is not None:
+            raise VolumeRefusedError(_ONE_KIND)
+        self.require_volumes()
+        if self._rot_agent is None:
             self._note_start_order()
-            self._volumes = volumes.volumes_in(*self.nodes().values())
+            self._targets = volumes_in(*self.nodes().values())
             labels = agent_labels(self._application)
-            self._agent = AgentContainer(self.image, self._volumes, may_write=True, labels=labels)
+            self._rot_agent = AgentContainer(
+                self.image, self._targets, may_write=True, labels=labels
+            )
 
-    def make_private(self, around_restart: Callable[[], AbstractContextManager[None]]) -> None:
-        """See ClusterDisks. The agent of bit rot would keep a disk mounted."""
-        if self._agent is not None:
-            raise VolumeRefusedError(ONE_KIND)
+    def prepare_whole_disks(self) -> None:
+        """Get ready for faults of whole disks. The agent of bit rot would keep a disk mounted."""
+        if self._rot_agent is not None:
+            raise VolumeRefusedError(_ONE_KIND)
         covered = self.private.covers.volumes
-        self.require_restorable()
-        self._require_saved(covered)
-        if self._volumes is None:
+        self.require_volumes()
+        self._require_among(covered)
+        if self._targets is None:
             self._note_start_order()
-            self._volumes = covered
+            self._targets = covered
             self.is_damaged = True
-            self.disposable.update(self.nodes())
+
+    def prepare_new_containers(self) -> None:
+        """Get ready for a fault that replaces, adds or removes containers."""
+        self._note_start_order()
+        self.guardian.set_undo(_SUBSTITUTES_UNDO, [Removal(self._run_without_disks)])
+        self.is_damaged = True
+
+    def _note_start_order(self) -> None:
+        """The engine gives out the lowest free address, and peers may remember the old ones."""
+        self._start_order = sorted(self._services.names, key=self._addresses)
+
+    def _addresses(self, name: str) -> list[int]:
+        container = self._application.inspect(self._services.id_of(name))
+        addresses = container.addresses if container else ()
+        return sorted(int(ip_address(address)) for address in addresses)
 
     # -- during and after the faults ---------------------------------------------------------------
 
     @property
     def private(self) -> PrivateDisks:
-        """See ClusterDisks. A copy has them without `make_private`."""
-        if isinstance(self._private, str):
-            raise VolumeRefusedError(self._private)
-        return self._private
+        """The private disks. Refuses if the engine has allowed none."""
+        if isinstance(self.volumes.private, str):
+            raise VolumeRefusedError(self.volumes.private)
+        return self.volumes.private
 
     @property
     def labels(self) -> Mapping[str, str]:
-        """See ClusterDisks. A volume cannot be uncovered while a container uses it."""
-        return super().labels if isinstance(self._private, str) else self._private.labels
+        """The labels for a container that a fault creates, with which it is removed in the end.
+
+        A volume cannot be uncovered while a container uses it.
+        """
+        if isinstance(self.volumes.private, str):
+            return {RUN: self._run_without_disks, OWNER: this_owner()}
+        return self.private.labels
 
     @property
     def agent(self) -> AgentContainer:
-        """See ClusterDisks."""
-        assert self._agent is not None, "`save` has been called"
-        return self._agent
+        """The agent of bit rot."""
+        assert self._rot_agent is not None, "`prepare_rot` has been called"
+        return self._rot_agent
 
     def damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
-        """See ClusterDisks."""
-        return super().damage(msgspec.structs.replace(request, needs_snapshot=False))
+        """Damage a file. Call `prepare_rot` first, and stop or pause the file's node."""
+        was_damaged = self.is_damaged
+        self.is_damaged = True
+        try:
+            return self.agent.ask(request, protocol.DamagedFile)
+        except VolumeRefusedError:
+            self.is_damaged = was_damaged
+            raise
 
-    def restore(self) -> bool:
+    def start(self, names: Collection[str]) -> None:
+        """Start those of these containers that have exited, in the order of their addresses."""
+        self._services.start_together(self.in_start_order(names))
+
+    def in_start_order(self, names: Collection[str]) -> list[str]:
+        """Return containers in the order of their addresses before the first fault, if any."""
+        ranks = {name: rank for rank, name in enumerate(self._start_order)}
+        return sorted(set(names), key=lambda name: ranks.get(name, len(ranks)))
+
+    def release(self) -> None:
         """End the agents of a test, and note whether the next one needs another copy."""
         self.is_spent |= self.is_damaged
-        self.finder.forget()
-        self._volumes = None
+        self._latest = None  # the nodes may begin to use another folder
+        self._targets = None
         with DeferredSignals():
-            self.before_restore.pop_all()
             self.agents.close()
-            agent, self._agent = self._agent, None
+            agent, self._rot_agent = self._rot_agent, None
             if agent is not None:
                 agent.close()
-        return False
+
+    # -- room --------------------------------------------------------------------------------------
+
+    def measure_capacity(self) -> int:
+        """Return how many bytes of the engine's disk its private disks can take."""
+        if isinstance(self.volumes.private, str):
+            return 0
+        return self.private.agent.ask(MeasureCapacity(), int)
+
+    def _describe_full_disks(self) -> Iterator[str]:
+        """The user's own disk would have had more room."""
+        private = self.volumes.private
+        if isinstance(private, PrivateDisks) and private.agent.is_running:
+            with suppress(BackendError, VolumeRefusedError):  # the next fault reports that
+                for volume in private.agent.ask(ListFull(), list[str]):
+                    users = ", ".join(self.users_of([volume])) or "a job"
+                    yield f"the private disk of {users} is full, although no fault has filled it"

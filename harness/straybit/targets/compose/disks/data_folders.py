@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine
 from straybit.stores.facts import KnownStore
+from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.disks.volumes import mounts_of
 
@@ -29,6 +30,20 @@ def folder_pattern(store: KnownStore | None) -> str:
     if store is None or not store.data_marker:
         return ""
     return f".*?(?=/(?:{store.data_marker})(?:/|$))"
+
+
+def list_unmounted(
+    services: ComposeServices, names: Iterable[str], save_points: Mapping[str, str]
+) -> dict[str, list[DataFolder]]:
+    """Return the data folders outside all mounts, for those of the containers that have any."""
+    engine = services.application.engine
+    by_container = {}
+    for name in names:
+        container, store = services.details[name], services.known_store(name)
+        save_point = save_points.get(name, "")
+        if folders := find_unmounted(engine, container, store, save_point=save_point):
+            by_container[name] = folders
+    return by_container
 
 
 def find_unmounted(

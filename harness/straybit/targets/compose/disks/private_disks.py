@@ -32,8 +32,8 @@ _UNDO_KEY = "private disks"
 class PrivateDisks:
     """Creates empty disks for some volumes, or refuses. Only `cover` changes those volumes.
 
-    With `may_link`, an engine without mount propagation gets covers by links.
-    Those rename a volume's folder, so they are only for volumes that straybit has created.
+    The volumes must be straybit's own. An engine without mount propagation gets covers by links,
+    which rename a volume's folder.
     """
 
     agent: AgentProcess
@@ -45,7 +45,6 @@ class PrivateDisks:
         project: str,
         covers: Covers,
         *,
-        may_link: bool,
         needs: Mapping[str, protocol.DiskNeeds] = {},
     ) -> None:
         self._needs = dict(needs)
@@ -61,9 +60,7 @@ class PrivateDisks:
         guardian.set_undo(_UNDO_KEY, [Removal(self._run)])
         try:
             self._create()
-        except EngineError as error:
-            if not may_link:
-                raise _refusal(error) from None
+        except EngineError:
             self._create_with_links()
 
     def _create_with_links(self) -> None:
@@ -135,7 +132,6 @@ def _refusal(error: EngineError) -> VolumeRefusedError:
     return VolumeRefusedError(
         f"this engine cannot give it a private disk ({error}). "
         "That takes loop devices and SYS_ADMIN, which rootless Docker lacks. "
-        "Without mount propagation, straybit must also create the volumes itself. "
         "See `straybit doctor`"
     )
 
@@ -150,7 +146,8 @@ def refuse_left_disks(engine: Engine, project: str) -> None:
     if run_of(project) in list_volumes(engine):
         raise EngineError(
             f"{project} is still on the private disks of another run. If that has ended, "
-            f"run `straybit sweep --run {run_of(project)}` to put its volumes back."
+            f"run `straybit sweep --run {run_of(project)}` to put its volumes back, "
+            "and start it again."
         )
 
 
@@ -163,10 +160,7 @@ def check_private_disks(engine: Engine, say: Callable[[str], None]) -> Finding:
         covers = Covers(proxy_image(engine, say), (name,))
         with closing(Guardian()) as guardian:
             guardian.do(DockerCall(("volume", "create", *labels, name)), undo=[Removal(name)])
-            disks = PrivateDisks(engine, guardian, name, covers, may_link=True)
-            disks.remove()
+            PrivateDisks(engine, guardian, name, covers).remove()
     except (BackendError, VolumeRefusedError) as error:
         return finding(False, str(error).removesuffix(". See `straybit doctor`"))
-    limit = "mounts do not propagate, so only volumes that straybit has created get one"
-    seen = "a container with SYS_ADMIN made a private disk on a loop device"
-    return finding(True, seen, limit if disks.covers.by_links else "")
+    return finding(True, "a container with SYS_ADMIN made a private disk on a loop device")

@@ -1,4 +1,4 @@
-"""The volume that holds a project's snapshot.
+"""The volume with the snapshot that a killed run of straybit 0.6 to 0.10 has left of a project.
 
 It lacks the label of a run, so neither the guardian nor `straybit sweep` removes it.
 Functions raise EngineError and VolumeRefusedError.
@@ -7,12 +7,11 @@ Functions raise EngineError and VolumeRefusedError.
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
 from contextlib import closing
 from dataclasses import dataclass
 
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker
-from straybit.backends.containers.owner import OWNER, is_alive, this_owner
+from straybit.backends.containers.owner import OWNER, is_alive
 from straybit.backends.containers.revival import Revival, revive
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.containers.engine_volumes import list_volumes
@@ -37,19 +36,6 @@ class VolumeSnapshot:
     project: str
     contents: dict[str, str]
     owner: str
-
-    @classmethod
-    def create(cls, engine: Engine, project: str, volumes: Collection[str]) -> VolumeSnapshot:
-        """Create the empty volume for a snapshot of these volumes."""
-        refuse_left_snapshot(engine, project)
-        existing = list_volumes(engine)
-        name = _volume_name(project)
-        if name in existing:
-            raise VolumeRefusedError(f"straybit needs the name of the volume {name}. Rename it")
-        contents = {volume: existing[volume]["CreatedAt"] for volume in sorted(volumes)}
-        labels = {CONTENTS: json.dumps(contents), OWNER: this_owner()}
-        engine.ask(lambda api: api.create_volume(name, labels=labels), f"{name} cannot be created")
-        return cls(engine, project, contents, labels[OWNER])
 
     @classmethod
     def find(cls, engine: Engine, project: str) -> VolumeSnapshot | None:
@@ -82,17 +68,9 @@ class VolumeSnapshot:
                 names.append(user.name)
         return sorted(names)
 
-    def restore_with(self, agent: AgentContainer) -> None:
-        """Put all volumes back. Their containers must have stopped."""
-        if writers := self.writers():
-            raise VolumeRefusedError(f"{writers[0]} is still running")
-        agent.do(RestoreVolumes())
-
     def discard(self) -> None:
         """Remove the snapshot. Its agent must have ended."""
         ask_docker(["volume", "rm", self.name])
-
-    # -- after its run -----------------------------------------------------------------------------
 
     def require_abandoned(self) -> None:
         """Refuse if the run that took the snapshot may still need it."""
@@ -123,7 +101,9 @@ class VolumeSnapshot:
                 agent.do(CheckSnapshot())
                 if writers := self.writers():
                     ask_docker(["stop", "-t", "0", *writers])
-                self.restore_with(agent)
+                if running := self.writers():
+                    raise VolumeRefusedError(f"{running[0]} is still running")
+                agent.do(RestoreVolumes())
             self.discard()
             if errors := revive(self.engine, Revival(running=tuple(writers))):
                 raise EngineError("; ".join(errors))

@@ -19,7 +19,7 @@ MAX_STOPS_AT_ONCE = 8
 
 
 def stop_gracefully(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Stop containers that are on the user's own files. Each gets the time of a `docker stop`."""
+    """Stop containers at the same time. Each gets the time of a `docker stop`."""
 
     def stop(name: str) -> None:
         containers.terminate(name, grace_s=containers.grace_of(name))
@@ -36,7 +36,7 @@ def halt(containers: ComposeContainers, names: Collection[str]) -> None:
 
 
 def kill_each(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Like `halt`, but one by one: a restore must not fail because a node cannot be frozen."""
+    """Like `halt`, but one by one, which also works for a node that cannot be frozen."""
     for name in names:
         containers.kill(name)
     _keep_down(containers, names)

@@ -1,4 +1,4 @@
-"""Which mounts straybit may damage and restore. Functions raise VolumeRefusedError."""
+"""The mounts of containers, and the volumes behind them. Functions raise VolumeRefusedError."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any
 
-from straybit.backends.containers.containers import ONE_OFF, service_of
+from straybit.backends.containers.containers import ONE_OFF
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary, Mount
 from straybit.backends.containers.engine import Engine
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
@@ -19,7 +19,7 @@ from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
 from straybit_faults.disk.protocol import NodeMounts
 
 MAX_VOLUME_BYTES = 5 * 10**9
-"""The limit for all volumes together. The nodes stand still while they are copied."""
+"""The limit for all volumes of a copy together."""
 
 _WILDCARD = re.compile(r"[*?\[]")
 
@@ -58,12 +58,6 @@ def point_around(path: str, points: Iterable[str]) -> str:
     return max(filter(PurePosixPath(path).is_relative_to, points), key=len, default="")
 
 
-def unmounted(folders: Iterable[str], container: ContainerDetails) -> list[str]:
-    """Return those of these folders that are in a container's own layer."""
-    mounts = mounts_of(container)
-    return [folder for folder in folders if not point_around(folder, mounts)]
-
-
 def volumes_in(*nodes: NodeMounts) -> set[str]:
     """Return the names of the volumes that these nodes can write to."""
     return {volume for mounts in nodes for volume in mounts.values() if volume}
@@ -71,13 +65,12 @@ def volumes_in(*nodes: NodeMounts) -> set[str]:
 
 @dataclass(frozen=True)
 class ForeignMount:
-    """A place that a container can write to, and that straybit never damages or restores."""
+    """A place that a container can write to, and that is no plain volume of its application."""
 
     container: str
     mount: Mount
     kind: str
     """What it is, as in `a bind mount`."""
-    can_be_copied: bool = False
 
     @property
     def point(self) -> str:
@@ -101,7 +94,7 @@ def find_foreign_mounts(
             else:
                 kind = _describe_foreign(volumes[mount.name], application)
             if kind:
-                yield ForeignMount(name, mount, kind, can_be_copied=mount.type == "bind")
+                yield ForeignMount(name, mount, kind)
 
 
 def _has_subpath(container: ContainerDetails, volume: str) -> bool:
@@ -140,22 +133,6 @@ def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -
                 f"the volume {mounts[0].name} is also used by {user.name}, "
                 f"which is no service of {project}. Remove that container first"
             )
-
-
-def describe_missing_permission(
-    nodes: Mapping[str, NodeMounts], *, created: Collection[str], may_restore: Collection[str]
-) -> str:
-    """Return "" if straybit has `created` each volume, or the user has listed its services."""
-    owners = [name for name, mounts in nodes.items() if volumes_in(mounts).difference(created)]
-    services = sorted(set(map(service_of, owners)))
-    unlisted = [service for service in services if service not in may_restore]
-    if not unlisted:
-        return ""
-    return (
-        f"straybit did not create the volumes of {', '.join(unlisted)}, "
-        "and a restore discards whatever anybody writes to them during the test. "
-        f"Allow that with `may_restore: [{', '.join(services)}]` in x-straybit"
-    )
 
 
 def refuse_outside_path(mounts: NodeMounts, pattern: str) -> None:

@@ -273,9 +273,6 @@ class DescriptionDraft:
             "write": itertools.chain(self._command_lines("write"), self._pair_lines()),
             "checks": self._check_lines(),
             "backups": self._backup_lines(),
-            "copy_mounts": self._mount_lines(),
-            "add_volumes": self._volume_lines(),
-            "may_restore": self._permission_lines(),
         }
         blocks = ["\n".join(lines) for key, lines in sections.items() if key not in self._taken]
         body = textwrap.indent("\n\n".join(filter(None, blocks)), "  ")
@@ -369,35 +366,14 @@ class DescriptionDraft:
         if self._seen.description.copy:
             yield "# The tests run on a sealed copy of the application. Yours is only read."
             yield "copy: true"
+        else:
+            yield "# Faults hit your own containers and their data. Remove this to test a copy."
+            yield "copy: false"
 
     def _pause_lines(self) -> Iterator[str]:
         if self._seen.description.may_pause:
             yield "# If your containers never rest, they are paused for the last pass of that copy."
             yield "may_pause: true"
-
-    def _mount_lines(self) -> Iterator[str]:
-        if self._seen.copy_mounts:
-            yield "# Your folders with data are mounted here. If straybit creates the containers,"
-            yield "# they run on copies, which the tests of disks need."
-            yield "copy_mounts:"
-        for service, points in self._seen.copy_mounts.items():
-            yield f"  {scalar(service)}: {sequence(points)}"
-
-    def _volume_lines(self) -> Iterator[str]:
-        if self._seen.add_volumes:
-            yield "# These folders have data, but no volume. If straybit creates the containers,"
-            yield "# they get temporary ones, which the tests of disks need."
-            yield "add_volumes:"
-        for service, points in self._seen.add_volumes.items():
-            yield f"  {scalar(service)}: {sequence(points)}"
-
-    def _permission_lines(self) -> Iterator[str]:
-        seen = self._seen
-        if not seen.description.copy and set(seen.with_volumes).difference(seen.why_no_rot):
-            yield "# Faults of disks end with a rollback of these services' volumes, which discards"
-            yield "# whatever was written during the test. To allow that, remove the next `#`."
-            yield "# straybit needs no permission for volumes that it has created itself."
-            yield f"# may_restore: {sequence(self._seen.with_volumes)}"
 
 
 def _setting_lines(store: TriedStore) -> Iterator[str]:

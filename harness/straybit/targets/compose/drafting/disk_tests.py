@@ -8,6 +8,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.stores.facts import DataFiles
 from straybit.targets.compose.drafting import templates
 from straybit.targets.compose.drafting.outline import (
+    NO_COPY,
     NO_WORKLOAD,
     Family,
     node_source,
@@ -29,7 +30,9 @@ class DiskTests(Family):
             service for one in together for service in self._outline.with_command("read", one)
         }
         without_volume = readers.difference(seen.with_volumes)
-        if self._outline.is_tested_as_a_whole and self._is_application(cluster):
+        if not seen.description.copy:
+            self._outline.omit(faults, cluster, NO_COPY)
+        elif self._outline.is_tested_as_a_whole and self._is_application(cluster):
             name = self._outline.name_of(cluster)
             self._outline.rule_out(
                 f"No test of bit rot for {name}: that only aims at the data of stores."
@@ -52,7 +55,7 @@ class DiskTests(Family):
                     self._outline.omissions[-1]
                 )  # bit rot only aims at that data
         elif without_volume:
-            self._outline.omit(faults, cluster, f"{min(without_volume)} has no volume to roll back")
+            self._outline.omit(faults, cluster, f"{min(without_volume)} has no volume")
         else:
             self._add_rot_among(holders, cluster)
             if not self._outline.is_tested_as_a_whole:
@@ -81,9 +84,7 @@ class DiskTests(Family):
                 "a power failure", cluster, "no entry of `groups` has just its nodes with data"
             )
             return
-        self._outline.add(
-            templates.POWER_TEST, cluster, nodes=nodes, guard=self._outline.guard(f'"{nodes}"')
-        )
+        self._outline.add(templates.POWER_TEST, cluster, nodes=nodes)
 
     def _add_rot_among(self, holders: Sequence[str], cluster: SeenCluster) -> None:
         service = service_of(holders[-1])
@@ -101,10 +102,6 @@ class DiskTests(Family):
             body = self._outline.expectation(files.check)
             if service in self._seen.description.read:
                 body = templates.WITH_USERS_READ.format(rest=body)
-            values = {
-                "node": node,
-                "fault": fault,
-                "body": body,
-                "guard": self._outline.guard("node"),
-            }
-            self._outline.add(templates.ROT_TEST, cluster, files.name, **values)
+            self._outline.add(
+                templates.ROT_TEST, cluster, files.name, node=node, fault=fault, body=body
+            )

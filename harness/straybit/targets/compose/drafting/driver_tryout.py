@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import replace
 from functools import partial
@@ -25,7 +25,6 @@ from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.containers.configs import find_configs
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.stores import parse_store
-from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.drafting.backup_tryout import suggest_backup
 from straybit.targets.compose.drafting.listeners import ports_to_try
 from straybit.targets.compose.drafting.neighbours import Neighbours
@@ -53,9 +52,9 @@ class DriverTryout:
         matches: Mapping[str, RoleMatch],
         say: Say,
         *,
-        disks: ClusterDisks,
+        may_keep_data: Callable[[], bool],
     ) -> None:
-        self._disks = disks
+        self._may_keep_data = may_keep_data
         self._services = services
         self._matches = matches
         self._say = say
@@ -142,7 +141,7 @@ class DriverTryout:
         return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
     def _remove_data(self, driven: DrivenStore) -> None:
-        if (left := driven.remove_data()) and self._disks.outlives_run(*driven.containers):
+        if (left := driven.remove_data()) and self._may_keep_data():
             self._say(left)
 
     # -- settings ----------------------------------------------------------------------------------

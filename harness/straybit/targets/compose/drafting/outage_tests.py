@@ -10,6 +10,7 @@ from straybit.stores.catalog import driver_for
 from straybit.stores.facts import FailoverMode
 from straybit.targets.compose.drafting import templates
 from straybit.targets.compose.drafting.outline import (
+    NO_COPY,
     NO_WORKLOAD,
     Family,
     node_source,
@@ -185,19 +186,15 @@ class OutageTests(Family):
         if self._outline.is_tested_as_a_whole:
             return
         services = seen.with_callees(cluster.services)
-        reasons = [seen.unkillable.get(name) for name in services]
-        if not seen.description.copy:  # a copy needs no restore
-            with_mounts = (name for name in services if name not in seen.without_mounts)
-            reasons += map(seen.why_no_rot.get, with_mounts)
+        reasons = [] if seen.description.copy else [NO_COPY]
+        reasons += [seen.unkillable.get(name, "") for name in services]
         if not (self._outline.with_command("read", cluster) or seen.stores_objects(cluster)):
             reasons.append(NO_WORKLOAD)
         if reason := next(filter(None, reasons), ""):
             self._outline.omit("`down` and `up`", cluster, reason)
         else:
             nodes = self._outline.names_source(services)
-            self._outline.add(
-                templates.DOWN_TEST, cluster, nodes=nodes, guard=self._outline.guard("fault")
-            )
+            self._outline.add(templates.DOWN_TEST, cluster, nodes=nodes)
 
     def add_storm(self, cluster: SeenCluster) -> None:
         """Add a storm of random faults."""

@@ -11,6 +11,7 @@ from straybit.targets.compose.drafting.description import DescriptionDraft
 from straybit.targets.compose.drafting.seen import SeenApplication, SeenCluster
 
 NO_WORKLOAD = "it has no `s3`, and no working driver or `write` and `read`"
+NO_COPY = "that needs a copy, and the description has `copy: false`"
 NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
 
 
@@ -31,10 +32,6 @@ class SuiteOutline:
         """Add a test. If there are several, the cluster and the `part` tell their names apart."""
         subject = f"{self.name_of(cluster)} {part}".strip()
         self.uses[template].append((subject, values))
-
-    def guard(self, subject: str) -> str:
-        """Return the lines that skip a test without a permission. A copy needs none."""
-        return "" if self.seen.description.copy else templates.GUARD.format(subject=subject)
 
     def omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
         """Note why a cluster gets no test of a fault."""

@@ -148,15 +148,9 @@ class SeenApplication:
     holders: Sequence[str] = ()
     """The nodes whose volumes get the workload's data."""
     why_no_rot: Mapping[str, str] = field(default_factory=dict)
-    """The services that could not be restored, even with the user's permission, and why."""
-    copy_mounts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The mount points at which the stores keep data in the user's folders."""
+    """The services with data that no fault of a disk can reach, and why."""
     unmounted: Sequence[tuple[str, str]] = ()
     """Each container with data outside all mounts, and that folder."""
-    add_volumes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Where the stores need a volume for the tests of disks."""
-    without_mounts: Collection[str] = ()
-    """The services that have no data in any mount, and depend on none that has."""
     processes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The command lines in each container."""
     failed: Collection[str] = ()

@@ -50,15 +50,9 @@ def test_a_rolling_restart_loses_nothing{suffix}(cluster):
     trial.expect_recovered()
     # To limit the time without a successful write, add trial.expect_outage(at_most_s=5)
 """
-GUARD = """\
-    if reason := cluster.missing_permission({subject}):
-        pytest.skip(reason)
-"""
-"""For a test that needs a permission, unless it runs on a copy."""
 DOWN_TEST = """
 def test_the_data_survives_down_and_up{suffix}(cluster):
-    fault = DownAndUp({nodes})
-{guard}    with cluster.trial(fault) as trial:
+    with cluster.trial(DownAndUp({nodes})) as trial:
         trial.watch(1)  # then they get new containers, as after `docker compose down` and `up`
     trial.expect_recovered()
 """
@@ -134,12 +128,12 @@ NO_KNOWN_PROMISE = """\
 ROT_TEST = """
 def test_bit_rot_reaches_no_client{suffix}(cluster):
     node = {node}
-{guard}    with cluster.trial({fault}) as trial:
+    with cluster.trial({fault}) as trial:
         {body}
 """
 POWER_TEST = """
 def test_a_power_failure_loses_nothing{suffix}(cluster):
-{guard}    for _ in range(3):  # a store that syncs on a timer may survive one by luck
+    for _ in range(3):  # a store that syncs on a timer may survive one by luck
         with cluster.trial(PowerLoss("{nodes}")) as trial:
             trial.watch(1)  # the power fails at the end of the block
         trial.expect_recovered()
@@ -249,7 +243,6 @@ ORDER = (
 )
 """The quickest tests, and those that fail most often, come first.
 
-In place, the roll precedes the faults of disks, which would empty volatile data unnoticed.
 A cluster that fails one of the last three may stay damaged.
 """
 FAULTS = (

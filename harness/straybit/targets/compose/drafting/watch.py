@@ -8,8 +8,6 @@ from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
 
-from msgspec.structs import replace as replace_fields
-
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
@@ -26,8 +24,14 @@ from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.reach import require_copy
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import BLANK_KEYS
-from straybit.targets.compose.description.description import KEY, Description, S3Settings
+from straybit.targets.compose.description.description import (
+    KEY,
+    Description,
+    S3Settings,
+    description_as_written,
+)
 from straybit.targets.compose.description.reach import describe_reach
+from straybit.targets.compose.disks.data_folders import list_unmounted
 from straybit.targets.compose.drafting import s3_tryout
 from straybit.targets.compose.drafting.backup_jobs import find_backup_jobs
 from straybit.targets.compose.drafting.caller_tryout import CallerTryout
@@ -69,20 +73,18 @@ def watch_application(
 ) -> SeenApplication:
     """Attach to a copy for a while, or `in_place`. Raises BackendError, ProxyError and TargetError.
 
-    A description that has a file of its own, or the key `copy`, decides that by itself.
+    With `copy: false` in its description, that is always `in_place`.
     """
-    description = read_description(application, Description(may_pause=may_pause), say)
+    overrides = Description(copy=not in_place, may_pause=may_pause)
+    description = read_description(application, overrides, say)
     is_described = application.description_file is not None
-    if in_place and description.copy:
-        raise TargetError("--in-place contradicts `copy: true` in x-straybit. Remove one of them.")
-    is_decided = in_place or is_described or "copy" in (application.model.get(KEY) or ())
-    description = replace_fields(description, copy=description.copy or not is_decided)
+    if in_place:
+        _require_agreement(application)
     require_copy(application, description)
     # Attaching would run the `reset` commands, and looking must not erase any data.
     harmless = Description(
         may_restart=description.may_restart,
         may_damage=description.may_damage,
-        copy_mounts=description.copy_mounts,
         copy=description.copy,
         may_pause=description.may_pause,
         may_call=description.may_call,
@@ -111,11 +113,19 @@ def watch_application(
             try:
                 seen = _Watch(session, host, description, say, is_described=is_described).run()
             finally:
-                remove_bucket(host.s3_endpoints, say, session.disks.outlives_run)
+                remove_bucket(host.s3_endpoints, say, session.may_keep_data)
         if services.copy is not None:
             gaps = [*services.copy.find_gaps(), *seen.gaps]
             seen = replace(seen, gaps=gaps, risks=services.copy.risks)
     return _with_backups(seen, application)
+
+
+def _require_agreement(application: Application) -> None:
+    """Refuse --in-place if the drafted tests would run on a copy all the same."""
+    has_key = "copy" in (application.model.get(KEY) or ())
+    is_decided = has_key or application.description_file is not None
+    if is_decided and description_as_written(application.model).copy:
+        raise TargetError("--in-place contradicts the description. Write `copy: false` in it.")
 
 
 def _show_addresses(services: ComposeServices, say: Say) -> None:
@@ -156,8 +166,11 @@ class _Watch:
         say("Looking for programs that straybit knows.")
         await_first_start(services.application, say)  # a script may only now have begun a server
         self._matches: dict[str, RoleMatch] = {}
-        self._drivers = DriverTryout(services, self._matches, say, disks=session.disks)
-        self._disks.consult(calls=host.calls, save_points=self._drivers.save_points)
+        self._drivers = DriverTryout(
+            services, self._matches, say, may_keep_data=session.may_keep_data
+        )
+        if self._disks is not None:
+            self._disks.save_points = self._drivers.save_points
         self._drafts_stores = not (description.stores or is_described)
         self._drafts_callers = not (description.callers or is_described)
 
@@ -229,13 +242,19 @@ class _Watch:
             processes=self._services.processes,
             failed=self._services.failed_early,
         )
-        if self._services.copy is not None:
-            self._say("Looking for the application's data.")
-            seen = with_data_places(seen, self._host, self._drivers.read_texts())
+        return self._with_data(seen)
+
+    def _with_data(self, seen: SeenApplication) -> SeenApplication:
+        names = sorted(self._services.names)
+        unmounted = list_unmounted(self._services, names, self._drivers.save_points())
+        folders = [(name, one.path) for name, own in unmounted.items() for one in own]
+        seen = replace(seen, unmounted=folders)
+        if self._disks is None:
+            return seen
+        self._say("Looking for the application's data.")
+        seen = with_data_places(seen, self._host, self._drivers.read_texts())
         shown = self._tryout.shown | self._drivers.shown
-        points = self._drivers.save_points()
-        survey = DiskSurvey(self._host, self._disks, shown=shown, save_points=points, say=self._say)
-        return survey.add_to(seen)
+        return DiskSurvey(self._host, self._disks, ids=shown.values(), say=self._say).add_to(seen)
 
     def _announce_writes(self) -> None:
         by_store = defaultdict(list)

@@ -49,15 +49,15 @@ def endpoint_of(services: ComposeServices, service: str, settings: S3Settings) -
 
 
 def remove_bucket(
-    endpoints: S3Endpoints, say: Callable[[str], None], outlives_run: Callable[..., bool]
+    endpoints: S3Endpoints, say: Callable[[str], None], may_keep_data: Callable[[], bool]
 ) -> None:
-    """Remove straybit's bucket, or say that it is left. See `ClusterDisks.outlives_run`."""
+    """Remove straybit's bucket, or say that it is left if the application `may_keep_data`."""
     if not endpoints.by_service:
         return
     say(f"Removing the bucket {endpoints.bucket}.")
     if not is_stopping():
         time.sleep(endpoints.late_uploads_for_s())  # S3 cannot list or cancel them
-    if (left := endpoints.remove_bucket()) and outlives_run(*endpoints.by_service):
+    if (left := endpoints.remove_bucket()) and may_keep_data():
         say(left)
 
 

@@ -1,4 +1,4 @@
-"""Start a service that was not running, on volumes of its own, until the cluster is restored."""
+"""Start a service that was not running, on volumes of its own."""
 
 from __future__ import annotations
 
@@ -6,19 +6,15 @@ import json
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.errors import InvalidTrial
-from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.maintenance import descriptions
 from straybit.targets.compose.maintenance.change import ClusterChange
@@ -26,7 +22,6 @@ from straybit.targets.compose.maintenance.settings import MountChanges
 from straybit.targets.compose.maintenance.substitutes import create_substitute
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.network.traffic import TEST
-from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.readiness import START_POLL_S
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
@@ -42,47 +37,36 @@ class NewNode(ClusterChange):
     def __init__(
         self, system: ComposeSystem, service: str, fault: str, *, like: str | None, port: int | None
     ) -> None:
+        super().__init__(system, fault)
         host = system.backend
-        application = host.services.application
-        assert isinstance(application, Application), "a cluster comes from a compose file"
-        self._application = application
         self._name = service
         self._port = port
         self._id = ""
         self._elsewhere_since = math.inf
-        with explaining(fault):
-            self._model = application.model_with_profiles()
+        with self._explaining():
+            self._model = self._copy.model_with_profiles()
             _require_absent(host.services, service, self._model)
             self._service = self._model["services"][service]
             like = like or _choose_peer(host.services, self._service)
             self.peer = host.node_of(host.containers_of(like)[-1])
-        super().__init__(system, [self.peer], fault)
-        with self._explaining():
-            self._require_attachment()
             self._emptied, self._shared = self._sort_mounts()
         self._peers_ports = self._ports_of(self.peer)
         self._peers_state = host.services.baseline_states.get(container_of(self.peer))
 
     def _sort_mounts(self) -> tuple[list[str], list[str]]:
         """Return the points that get new volumes, and those that it shares with other nodes."""
-        protected = volumes_in(*self._system.disks.nodes().values())
-        peers_mounts = self._system.disks.nodes().get(container_of(self.peer), {})
-        with_data = {point for point, volume in peers_mounts.items() if volume}
-        folders = self._system.disks.created.copies
+        disks = self._system.disks
+        of_nodes = volumes_in(*disks.nodes().values())
+        peers_mounts = disks.nodes().get(container_of(self.peer), {})
         emptied, shared = [], []
         for mount in self._writable_mounts():
             point = mount["target"].rstrip("/")
-            volume = self._model.get("volumes", {}).get(mount.get("source"), {})
-            is_copy = volume.get("name") in folders.volumes or mount.get("source") in folders.files
-            if volume.get("name") in protected or (is_copy and point not in with_data):
+            volume = self._model.get("volumes", {}).get(mount.get("source"), {}).get("name")
+            has_settings = volume in disks.volumes.folders and not peers_mounts.get(point)
+            if mount["type"] != "volume" or volume in of_nodes or has_settings:
                 shared.append(point)
-            elif mount["type"] == "volume":
-                emptied.append(point)
             else:
-                raise VolumeRefusedError(
-                    f"{self._name} could change your own files at {point}. "
-                    "Use a volume, or mount them with `:ro`"
-                )
+                emptied.append(point)
         return emptied, shared
 
     def _writable_mounts(self) -> Iterator[Model]:
@@ -98,11 +82,11 @@ class NewNode(ClusterChange):
         """See MemberChange. Compose may have to build or pull the image."""
         super().prepare()
         with self._explaining(), waiting_for(f"a container of {self._name}"), DeferredSignals():
-            existing = self._application.by_name().get(self._name)
-            self._id = self._copy(existing.id) if existing else self._create()
+            existing = self._copy.by_name().get(self._name)
+            self._id = self._create_like(existing.id) if existing else self._create()
 
-    def _copy(self, id: str) -> str:
-        """A stopped container may have the user's data, so it stays as it is."""
+    def _create_like(self, id: str) -> str:
+        """A new node begins empty, whatever its stopped container has."""
         mounts = self._engine.inspect(id, f"{self._name} cannot be inspected").mounts
         points = {mount.destination.rstrip("/") for mount in mounts if mount.is_writable}
         return create_substitute(
@@ -126,8 +110,8 @@ class NewNode(ClusterChange):
         options = ["--no-start", "--no-deps", "--no-recreate", f"--scale={name}=1"]
         volumes = {key: {"labels": disks.labels} for key in self._missing_volumes()}
         override = json.dumps({"services": {name: additions}, "volumes": volumes})
-        disks.guardian.do(self._application.compose("up", *options, name, added=override))
-        return self._application.by_name()[name].id
+        disks.guardian.do(self._copy.compose("up", *options, name, added=override))
+        return self._copy.by_name()[name].id
 
     def _missing_volumes(self) -> Iterator[str]:
         """Yield the named volumes that compose may create, such as one that the node only reads."""
@@ -143,14 +127,12 @@ class NewNode(ClusterChange):
         name, services = self._name, self._services
         with self._explaining(), DeferredSignals():
             services.admit(name, self._id)
-            self.on_restore(partial(self._forget, services.description, self._application.model))
-            self._system.disks.disposable.add(name)
             self._describe()
             services.start(name)
 
     def _describe(self) -> None:
-        name, services, model = self._name, self._services, self._application.model
-        self._application.model = {**model, "services": {**model["services"], name: self._service}}
+        name, services, model = self._name, self._services, self._copy.model
+        self._copy.model = {**model, "services": {**model["services"], name: self._service}}
         services.description = descriptions.with_service(
             services.description, name, like=service_of(self.peer), port=self._port
         )
@@ -159,15 +141,7 @@ class NewNode(ClusterChange):
             services.baseline_states[name] = self._peers_state
         for store in self._host.driven:
             if name in (settings := services.description.stores[store.name]).nodes:
-                self.on_restore(partial(store.use, store.containers, store.settings))
                 store.use([*store.containers, name], settings)
-
-    def _forget(self, description: Description, model: Model) -> None:
-        services = self._services
-        kill_each(services, [self._name])
-        services.forget(self._name)
-        services.baseline_states.pop(self._name, None)
-        services.description, self._application.model = description, model
 
     def is_starting(self) -> bool:
         """See Arrival. Raises InvalidTrial if it only listens where its driver does not look."""

@@ -1,8 +1,6 @@
-"""Stop a node, and expect nothing more of it until the cluster is restored."""
+"""Stop a node, and expect nothing more of it."""
 
 from __future__ import annotations
-
-from functools import partial
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
@@ -17,7 +15,7 @@ class Departure(ClusterChange):
     """See `MemberChange`."""
 
     def __init__(self, system: ComposeSystem, node: str, fault: str) -> None:
-        super().__init__(system, [node], fault)
+        super().__init__(system, fault)
         self._name = container_of(node)
         description = self._services.description
         with self._explaining():
@@ -32,10 +30,8 @@ class Departure(ClusterChange):
         """See MemberChange. From now on, the test's commands may make the node exit."""
         super().prepare()
         services = self._services
-        self.on_restore(partial(services.leaving.discard, self._name))
         services.leaving.add(self._name)
-        if state := services.baseline_states.pop(self._name, None):
-            self.on_restore(partial(services.baseline_states.update, {self._name: state}))
+        services.baseline_states.pop(self._name, None)
 
     def perform(self) -> None:
         """See MemberChange."""
@@ -44,12 +40,7 @@ class Departure(ClusterChange):
         with self._explaining(), DeferredSignals():
             services.stop_together(gone, is_patient=True)
             kill_each(services, gone)  # its restart policy must not bring it back
-            self.on_restore(partial(self._use, services.names))
-            self._use([name for name in services.names if name not in gone])
+            services.names = [name for name in services.names if name not in gone]
             for store in self._host.driven:
                 if self._name in store.containers:
-                    self.on_restore(partial(store.use, store.containers, store.settings))
                     store.use([one for one in store.containers if one not in gone], store.settings)
-
-    def _use(self, names: list[str]) -> None:
-        self._services.names = names

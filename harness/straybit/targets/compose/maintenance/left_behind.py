@@ -13,7 +13,7 @@ from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks.agent import AgentContainer
-from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.disks.data_folders import DataFolder, find_unmounted, folder_pattern
 from straybit.targets.compose.disks.layer import find_in_layer
 from straybit.targets.compose.disks.volumes import mounts_of, point_around, volumes_in
@@ -23,7 +23,7 @@ from straybit_faults.disk.protocol import FindMatches, FindPaths
 
 def find_left_behind(
     services: ComposeServices,
-    disks: ClusterDisks,
+    disks: CopyDisks,
     old: Mapping[str, ContainerDetails],
     in_layers: Mapping[str, Sequence[DataFolder]] = {},
 ) -> list[LeftBehind]:

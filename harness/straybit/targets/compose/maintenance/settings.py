@@ -62,11 +62,10 @@ def _short_id(container: Reply) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class MountChanges:
-    """The points that get a new volume, no mount unless the image has one, and a read-only one."""
+    """The points that get a new volume, and those that get no mount unless the image has one."""
 
     emptied: Collection[str] = ()
     dropped: Collection[str] = ()
-    read_only: Collection[str] = ()
 
 
 def changes_of_upgrade(
@@ -125,10 +124,6 @@ def host_config(container: Reply, changes: MountChanges) -> dict[str, Any]:
         elif mount["Type"] == "volume":  # an anonymous one must now be named
             binds.pop(point, None)
             mounts[point] = {**mounts.get(point, volume), "Source": mount["Name"]}
-        if point in changes.read_only:
-            binds.pop(point, None)
-            bind = {"Type": "bind", "Source": mount["Source"], "Target": point}
-            mounts[point] = {**mounts.get(point, bind), "ReadOnly": True}
     return config | {"Binds": list(binds.values()), "Mounts": list(mounts.values())}
 
 

@@ -15,7 +15,7 @@ from straybit.backends.containers.engine import Engine
 from straybit.targets.compose.containers.creation import create_container
 from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.description.links import Model
-from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.maintenance import settings
 from straybit.targets.compose.maintenance.settings import Reply
 
@@ -25,13 +25,13 @@ def create_substitute(
     id: str,
     *,
     service: Model,
-    disks: ClusterDisks,
+    disks: CopyDisks,
     changes: settings.MountChanges,
     image: str = "",
     files_from: str = "",
     adjust: Callable[[dict[str, Any]], dict[str, Any]] = dict,
 ) -> str:
-    """Return the id of a new container that lasts until the restore. Raises EngineError.
+    """Return the id of a new container that lasts as long as the copy. Raises EngineError.
 
     `adjust` can change the request that creates it.
     `files_from` is another container that has its `configs` and `secrets`.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cached_property, partial
+from functools import cached_property
 
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
@@ -13,7 +13,6 @@ from straybit.backends.threads import DeferredSignals
 from straybit.chaos.history.records import Diagnosis
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.maintenance.advice import diagnose
 from straybit.targets.compose.maintenance.change import ClusterChange
 from straybit.targets.compose.maintenance.left_behind import find_left_behind
@@ -24,17 +23,14 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Substitution(ClusterChange):
-    """New containers for `nodes`, which may rewrite the volumes of the `protected` nodes."""
+    """New containers for `nodes`."""
 
-    def __init__(
-        self, system: ComposeSystem, nodes: Sequence[str], fault: str, *, protected: Sequence[str]
-    ) -> None:
-        super().__init__(system, protected, fault)
+    def __init__(self, system: ComposeSystem, nodes: Sequence[str], fault: str) -> None:
+        super().__init__(system, fault)
         self._names = list(map(container_of, nodes))
         self._staged: dict[str, str] = {}
         self._replaced: dict[str, ContainerDetails] = {}
         with self._explaining():
-            self._require_attachment()
             for name in self._names:
                 for guest in self._services.with_guests([name])[1:]:
                     raise VolumeRefusedError(
@@ -60,13 +56,8 @@ class Substitution(ClusterChange):
     def _switch(self, name: str) -> None:
         """Let the name of a stopped container stand for its substitute."""
         with DeferredSignals():
-            old = self._replaced[name] = self._services.details[name]
-            self.on_restore(partial(self._go_back, name, old.id))
+            self._replaced[name] = self._services.details[name]
             self._services.switch(name, self._staged.pop(name))
-
-    def _go_back(self, name: str, id: str) -> None:
-        kill_each(self._services, [name])
-        self._services.switch(name, id)
 
     @cached_property
     def diagnosis(self) -> Diagnosis | None:

@@ -1,9 +1,8 @@
-"""Run nodes on another image until the cluster is restored."""
+"""Run nodes on another image."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.threads import DeferredSignals
@@ -12,7 +11,6 @@ from straybit.targets.compose.maintenance.settings import Reply, changes_of_upgr
 from straybit.targets.compose.maintenance.substitutes import inspect_image
 from straybit.targets.compose.maintenance.substitution import Substitution
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
 
 
@@ -20,9 +18,9 @@ class Upgrade(Substitution):
     """See `ImageChange`."""
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], image: str, fault: str) -> None:
-        with explaining(fault):
-            self._new_image = _find_image(system.backend.services.application.engine, image)
-        super().__init__(system, nodes, fault, protected=nodes)
+        super().__init__(system, nodes, fault)
+        with self._explaining():
+            self._new_image = _find_image(self._engine, image)
         self._image = image
 
     def stage(self, node: str) -> bool:
@@ -36,8 +34,6 @@ class Upgrade(Substitution):
                 old_image=inspect_image(self._engine, old.image),
                 new_image=self._new_image,
             )
-            # The new image may run as another user, who could write there.
-            changes = replace(changes, read_only=self._system.disks.own_files_of(name))
             self._create(name, changes, image=self._image)
         return bool(old.image != self._new_image["Id"])
 

@@ -18,8 +18,7 @@ from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.chaos.history.own_data import Place
 from straybit.engine.state.readers.sqlite_image import UnsettledError, read_image
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.disks.agent import AgentProcess
-from straybit.targets.compose.disks.saved_volumes import agent_labels
+from straybit.targets.compose.disks.agent import AgentProcess, agent_labels
 from straybit.targets.compose.own_data.census import LAYER, Census, Storage, choose_sample
 from straybit_faults.disk import census_protocol as protocol
 from straybit_faults.disk.census_protocol import FileList, FileStatus, FileTraits

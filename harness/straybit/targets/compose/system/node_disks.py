@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 
@@ -18,12 +18,10 @@ from straybit.quoting.complaints import MAX_BRIEF_LENGTH
 from straybit.quoting.excerpts import remove_colours, whole_words
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.layer import find_in_layer
-from straybit.targets.compose.disks.restart_check import RestartCheck
 from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.system import ComposeSystem
-from straybit.waiting import waiting_for
 from straybit_faults.disk.private import protocol
 from straybit_faults.disk.private.protocol import CutResult, DiskUsage
 from straybit_faults.disk.protocol import NodeMounts
@@ -49,7 +47,7 @@ class ContainerDisks(NodeDisks):
     def __init__(
         self, system: ComposeSystem, members: Sequence[str], fault: str, *, halts: bool
     ) -> None:
-        self._system = system
+        system.require_copy(fault)
         self._host = host = system.backend
         self._services = host.services
         self._disks = system.disks
@@ -65,7 +63,7 @@ class ContainerDisks(NodeDisks):
 
     def _find_mounts(self, containers: Sequence[str]) -> Mapping[str, NodeMounts]:
         """Return those of each container with private disks. Refuse if one of these has none."""
-        self._disks.require_restorable(*containers)
+        self._disks.require_volumes(*containers)
         return self._disks.nodes()
 
     def _refuse_bystanders(self) -> None:
@@ -87,36 +85,8 @@ class ContainerDisks(NodeDisks):
     def prepare(self) -> None:
         """See NodeDisks."""
         with self._explaining():
-            with waiting_for("the nodes to move to copies of their volumes"):
-                self._disks.make_private(self._around_restart)
-            self._sync()
-
-    @contextmanager
-    def _around_restart(self) -> Iterator[None]:
-        stores = self._system.data.stores_in_use()
-        check = RestartCheck(stores, sync=self._sync, has_changed=self._has_changed)
-        with check.around_restart():
-            yield
-            if problems := self._system.await_restart():
-                reason = (
-                    "before any fault, the nodes did not work after their restart "
-                    f"on private disks: {problems[0]}"
-                )
-                raise InvalidTrial("\n".join([reason, *self._quote_failures()]))
-
-    def _quote_failures(self) -> Iterator[str]:
-        """A script that only works at a first start is the usual cause, which its log shows."""
-        services = self._services
-        for name in filter(self._system.health.failure_of, services.names):
-            yield services.application.explain_failure(name, services.id_of(name))
-
-    def _sync(self) -> None:
-        self._agent.do(protocol.Sync())
-
-    def _has_changed(self, nodes: Collection[str], pattern: str) -> bool:
-        """A gateway or a user's client may have no volume, so then any node may have its data."""
-        holders = [node for node in nodes if container_of(node) in self._mounts] or self._mounts
-        return any(self.search(node, pattern, only_changed=True) for node in holders)
+            self._disks.prepare_whole_disks()
+            self._agent.do(protocol.Sync())
 
     def halt(self) -> None:
         """See NodeDisks."""

@@ -64,7 +64,7 @@ class Readiness:
         """A container without any check of its health may be a job."""
         return any(map(self._health.has_command, find_dead(self._services)))
 
-    def await_restart(self, within_s: float = math.inf) -> tuple[str, ...]:
+    def await_restart(self) -> tuple[str, ...]:
         """Wait for nodes that were all restarted. One may exit while its peers are down."""
 
         def start_and_probe() -> Sequence[str]:
@@ -73,8 +73,7 @@ class Readiness:
                 return sentences(absent)
             return sentences(self._health.failures() or self._try_uploads()) or self._try_reads()
 
-        limit_s = SILENT_WAIT_S if is_stopping() else self._services.start_timeout_s
-        timeout_s = min(within_s, limit_s)
+        timeout_s = SILENT_WAIT_S if is_stopping() else self._services.start_timeout_s
         with waiting_for("the restarted nodes to be healthy", timeout_s):
             return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
 

@@ -28,22 +28,22 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.errors import InvalidTrial, TargetError
+from straybit.chaos.errors import InvalidTrial, TargetError, UnsupportedError
 from straybit.chaos.faults.flips import toxic_of
 from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.trial.states import Lacking, compare_states
-from straybit.chaos.trial.subject import forget_earlier_trials
 from straybit.chaos.workload.connections.store import DataWatch
 from straybit.engine.experiment.runner import BASELINE_RUNS
 from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
 from straybit.targets.compose.callers.ports import await_servers
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.dead import find_dead
 from straybit.targets.compose.containers.health import ContainerHealth
-from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.evidence.check_advice import DISK_CHECK
 from straybit.targets.compose.evidence.damage_memory import find_earlier_damage, remember_damage
@@ -96,7 +96,10 @@ class ComposeSystem(InstrumentedSystem):
     """The system of a compose file. `send` runs its traffic once; None if it has none."""
 
     backend: ComposeHost
-    disks: ClusterDisks
+    copy_disks: CopyDisks | None = None
+    """None if the tests run on the user's own containers."""
+    is_temporary = False
+    """Whether straybit has created all containers and volumes, and removes them at the end."""
     steady_s = 0.0
     call_within_s = CALL_TIMEOUT_S
     probe_advice = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
@@ -140,6 +143,26 @@ class ComposeSystem(InstrumentedSystem):
     def is_sealed(self) -> bool:
         """Whether it is a copy that reaches no host at all."""
         return self._services.copy is not None and not self._services.description.may_call
+
+    @property
+    def disks(self) -> CopyDisks:
+        """The volumes of the copy. A fault must call `require_copy` first."""
+        assert self.copy_disks is not None, "only a copy has disks that may be damaged"
+        return self.copy_disks
+
+    @property
+    def is_spent(self) -> bool:
+        """Whether it is a copy that the next test must not use."""
+        return self.copy_disks is not None and self.copy_disks.is_spent
+
+    def require_copy(self, fault: str) -> ApplicationCopy:
+        """Return the copy that the tests run on. Raises UnsupportedError if there is none."""
+        if self._services.copy is None:
+            raise UnsupportedError(
+                f"{fault} needs a copy of the application, because it could destroy your data. "
+                "Remove `copy: false` from x-straybit"
+            )
+        return self._services.copy
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
@@ -285,19 +308,16 @@ class ComposeSystem(InstrumentedSystem):
         """See InstrumentedSystem."""
         remember_damage(self._services)
 
-    def restore_volumes(self) -> None:
-        """Undo all faults of disks, and wait until the nodes work again. Raises BackendError."""
-        if not self.disks.restore():
-            return
-        forget_earlier_trials(self.backend)
-        if problems := self.await_restart(self.replacement_s):
-            announce(f"The volumes are restored, but the nodes do not work yet: {problems[0]}")
+    def release_disks(self) -> None:
+        """End a test's faults of disks. A copy that they have damaged `is_spent` afterwards."""
+        if self.copy_disks is not None:
+            self.copy_disks.release()
 
-    def await_restart(self, within_s: float = math.inf) -> Sequence[str]:
+    def await_restart(self) -> Sequence[str]:
         """Wait for nodes that were all restarted, and return what is still wrong."""
         self.note_disturbance()
         self.backend.s3_endpoints.forget_bucket()
-        return self._readiness.await_restart(within_s)
+        return self._readiness.await_restart()
 
     def renew(self, *, has_waited: bool = False) -> bool:
         """Start the services that have exited, reset the data, and return whether that worked.
@@ -307,7 +327,7 @@ class ComposeSystem(InstrumentedSystem):
         If so, and a trial `has_waited` for it in vain, only a start is worth another wait.
         """
         copy = self._services.copy
-        if self.disks.is_spent or (copy and copy.has_data):  # a repair may not bring that back
+        if self.is_spent or (copy and copy.has_data):  # a repair may not bring that back
             return False
         with suppress(BackendError, ProxyError):
             self.backend.links.reset()

@@ -24,7 +24,7 @@ from straybit.chaos.workload.tap import ClientTap
 from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.targets.compose.disks import stored_data
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.disks.stops import paused
 from straybit.targets.compose.disks.stored_data import DataReader, StoredData
 from straybit.targets.compose.disks.volumes import refuse_outside_path, volumes_in
@@ -53,7 +53,7 @@ class VolumeRot(FileDamage):
         rot: RotAim,
         host: ComposeHost,
         *,
-        disks: ClusterDisks,
+        disks: CopyDisks,
         routes: Mapping[str, S3Route],
         requests: ClientTap,
     ) -> None:
@@ -68,7 +68,7 @@ class VolumeRot(FileDamage):
         if replicas:
             raise FlipIdError(f"BitRot needs one container of {rot.host}, such as {replicas[0]}")
         with self._explaining_refusals():
-            disks.require_restorable(self.node)
+            disks.require_volumes(self.node)
             self._mounts = disks.nodes()
             refuse_outside_path(self._mounts[self.node], self._pattern)
         self._had_rotten_bytes: set[str] = set()
@@ -83,9 +83,9 @@ class VolumeRot(FileDamage):
     # -- the damage --------------------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """Take the snapshot, which pauses all nodes."""
+        """See FileDamage."""
         with self._explaining_refusals():
-            self._disks.save()
+            self._disks.prepare_rot()
             self._disks.agent.do(protocol.StopWatching())
             self._disks.agent.do(protocol.CheckPath(self._mounts[self.node], self._pattern))
 

@@ -13,7 +13,6 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import KILL_TIMEOUT_S, service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import ComposeCall
-from straybit.chaos.errors import UnsupportedError
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.group import STARTED
@@ -26,16 +25,6 @@ UP_TIMEOUT_S = 300.0
 """How long `up` may wait for health checks and jobs."""
 JOB_POLL_S = 0.2
 _LABEL = "straybit.update"
-
-
-def require_copy(system: ComposeSystem, fault: str) -> ApplicationCopy:
-    """Return the sealed copy that the tests run on. Raises UnsupportedError."""
-    services = system.backend.services
-    if services.copy is None:
-        raise UnsupportedError(
-            f"{fault} would stop your own application, so it needs `copy: true` in x-straybit"
-        )
-    return services.copy
 
 
 class ComposeCommands:

@@ -16,10 +16,7 @@ from straybit.targets.compose.disks.data_folders import DataFolder
 from straybit.targets.compose.maintenance.advice import diagnose
 from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.left_behind import find_in_own_layer, find_left_behind
-from straybit.targets.compose.maintenance.whole.compose_commands import (
-    ComposeCommands,
-    require_copy,
-)
+from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
 from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
@@ -29,7 +26,7 @@ class WholeDownAndUp(ApplicationChange):
     """See `ApplicationChange`."""
 
     def __init__(self, system: ComposeSystem, fault: str) -> None:
-        self._copy = require_copy(system, fault)
+        self._copy = system.require_copy(fault)
         self._system = system
         self._host = system.backend
         self._services = system.backend.services

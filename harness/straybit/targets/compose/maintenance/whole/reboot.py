@@ -18,10 +18,7 @@ from straybit.targets.compose.evidence.policy_advice import (
     explain_missing_policy,
 )
 from straybit.targets.compose.maintenance.order import StartOrder
-from straybit.targets.compose.maintenance.whole.compose_commands import (
-    ComposeCommands,
-    require_copy,
-)
+from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
 from straybit.targets.compose.system.node_disks import ContainerDisks, explaining
 from straybit.targets.compose.system.system import ComposeSystem
@@ -65,7 +62,7 @@ class CopyMachine(Machine):
     """See `Machine`."""
 
     def __init__(self, system: ComposeSystem, fault: str, *, stores_late_s: float) -> None:
-        self._copy = require_copy(system, fault)
+        self._copy = system.require_copy(fault)
         self._system = system
         self._host = host = system.backend
         self._services = host.services

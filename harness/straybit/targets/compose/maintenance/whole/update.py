@@ -19,10 +19,7 @@ from straybit.targets.compose.copying.gate import start_gate_agent
 from straybit.targets.compose.copying.model import fixed_addresses
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.maintenance.forced_stops import Stop
-from straybit.targets.compose.maintenance.whole.compose_commands import (
-    ComposeCommands,
-    require_copy,
-)
+from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.flip import FlipIdError
@@ -38,7 +35,7 @@ class ServiceUpdate(ApplicationChange):
     """See `ApplicationChange`. Raises FlipIdError for a name that is no running service."""
 
     def __init__(self, system: ComposeSystem, service: str, fault: str) -> None:
-        self._copy = require_copy(system, fault)
+        self._copy = system.require_copy(fault)
         self._system = system
         self._host = host = system.backend
         self._services = host.services
@@ -57,7 +54,7 @@ class ServiceUpdate(ApplicationChange):
 
     def prepare(self) -> None:
         """See ApplicationChange."""
-        self._system.disks.set_aside(self._names)
+        self._system.disks.prepare_new_containers()
 
     def stop(self) -> None:
         """See ApplicationChange."""
