@@ -1,4 +1,4 @@
-"""With `copy: true`, workers share the tests. Those with containers are in tests/docker/copy."""
+"""On copies, workers share the tests. Those with containers are in tests/docker/copy."""
 
 import json
 
@@ -79,7 +79,7 @@ def pytest_collection(session):  # after the display, whose lock would hold up t
 def run(pytester, run_pytest):
     """Returns the result, and the events of each process."""
 
-    def run(first, *options, description="x-straybit: {copy: true}", hooks=""):
+    def run(first, *options, description="x-straybit: {}", hooks=""):
         (pytester.path / "events").touch()
         pytester.makeconftest(CONFTEST + hooks)
         pytester.makefile(".yaml", compose=description)
@@ -165,7 +165,6 @@ def test_the_first_failure_can_end_the_run(run):
         (["-s"], "x-straybit: {copy: true}"),
         (["--pdb"], "x-straybit: {copy: true}"),
         ([], "x-straybit: {copy: false}"),
-        ([], "services: {copy: true}"),
         ([], "x-straybit: ["),
     ],
 )

@@ -34,6 +34,7 @@ def run(pytester, run_pytest):
     def run(*options, conftest=""):
         pytester.makeconftest(CONFTEST + conftest)
         pytester.makepyfile(test_it=TESTS)
+        pytester.makefile(".yaml", compose="x-straybit: {copy: false}")
         return run_pytest(*options)
 
     return run

@@ -96,7 +96,8 @@ def _print_open(application: Application) -> None:
 
 def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Description) -> None:
     description = read_description(application, overrides, say)
-    if description.reset and description.copy and find_earlier_data(application, say):
+    is_protected = description.copy and bool(find_earlier_data(application, say))
+    if is_protected and description.reset:
         say("`reset` is not run, since it would change your own data. `copy: false` allows that.")
         description = replace(description, reset={})
     run_test = command_as_test(test)
@@ -105,7 +106,12 @@ def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Des
     with (
         progress.shown(),
         behind_proxies(
-            application, description, run_test, say=progress.say, show_progress=progress.say
+            application,
+            description,
+            run_test,
+            say=progress.say,
+            show_progress=progress.say,
+            may_recreate=not is_protected,
         ) as session,
     ):
         proxies = session.proxies

@@ -22,8 +22,7 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     Without an argument, compose itself does that to the whole of a copy, with its jobs and hooks.
 
     With a group or a list of nodes, straybit replaces only those.
-    Your own containers are then only stopped, and run again on their old data after the test.
-    That needs the same permission as `PowerLoss`.
+    Either needs a copy of the application.
     """
 
     host: str | Sequence[str] | None = None

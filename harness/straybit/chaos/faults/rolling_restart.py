@@ -19,8 +19,7 @@ class RollingRestart(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=T
     """A group, or a list of nodes, that stop and start one after another, with the leader last.
 
     Each must be back and have caught up before the next one stops. Otherwise, the trial fails.
-    With an `image`, the nodes run on that until the end of the test.
-    In place, that needs the same permission as `PowerLoss`.
+    With an `image`, the nodes run on that until the end of the test. That needs a copy.
     In a `Step`, `at_s` is the time before each stop, and `for_s` how long each node is down.
     """
 

@@ -143,12 +143,14 @@ def behind_proxies(
     names_replicas: bool = False,
     is_draft: bool = False,
     copies: CopyStarters | None = None,
+    may_recreate: bool = True,
 ) -> Iterator[ProxiedApplication]:
     """Route all links through proxies; restore everything afterwards.
 
     A compose application is started if none of its services is running.
     With `copies`, a sealed copy is started instead, and the application is only read.
     `say` gets what the user must know, such as restarts. For `names_replicas`, see `Attachment`.
+    Unless it `may_recreate` the user's containers, there is no fallback for attaching.
     With `is_draft`, the description does not name the stores yet.
     Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
     """
@@ -185,7 +187,7 @@ def behind_proxies(
                 launched.created,
                 launched.copy_volumes,
             )
-            with setup.attach_or_fall_back(run_test) as session:
+            with setup.attach_or_fall_back(run_test, may_recreate=may_recreate) as session:
                 yield session
                 with suppress(EngineError):  # then the services get their time
                     if isinstance(running, Application) and not session.may_keep_data():
@@ -235,7 +237,9 @@ class _Setup:
             return None
         return CopyDisks(services, self.image, guardian=self.guardian, volumes=self.copy_volumes)
 
-    def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[ProxiedApplication]:
+    def attach_or_fall_back(
+        self, run_test: RunTest, *, may_recreate: bool
+    ) -> AbstractContextManager[ProxiedApplication]:
         # Undone from last to first. A proxy that was being created may appear after a removal.
         removal = Removal(self.application.run_label)
         self.guardian.set_undo("late proxies", [removal])
@@ -255,6 +259,11 @@ class _Setup:
                 raise EngineError(f"Cannot attach to the copy: {error}. {IN_PLACE}") from None
             if not isinstance(self.application, Application):
                 raise EngineError(f"Cannot attach: {error}. See `straybit doctor`.") from None
+            if not may_recreate:
+                raise EngineError(
+                    f"Cannot attach: {error}. The fallback creates your containers again, which "
+                    "loses their files outside volumes. `copy: false` in x-straybit allows that."
+                ) from None
             self.guardian.do(removal)
             return self._fall_back(self.application, str(error))
         return self._attached(attachment, run_test)

@@ -33,13 +33,14 @@ def agent(tmp_path, volume):
     agent.perform(protocol.StopWatching())
 
 
-def save(agent):
-    agent.perform(protocol.CopyVolumes())
-    agent.perform(protocol.CommitSnapshot())
+def save(volume, state="complete"):
+    """Lay out a snapshot as versions 0.6 to 0.10 did."""
+    folder = volume.parents[1] / "store" / state
+    folder.mkdir()
+    snapshot.copy_missing(volume, folder / volume.name, {})
 
 
 def damage(agent, **changed):
-    save(agent)
     request = {"mounts": MOUNTS, "needles": (Needle(PRICE),)} | changed
     return agent.perform(protocol.DamageFile(**request))
 
@@ -70,6 +71,7 @@ def test_an_interrupted_restore_can_be_repeated(agent, volume, tmp_path, monkeyp
     (volume / "price").write_bytes(PRICE)
     os.mkfifo(volume / "pipe")
     before = describe(volume), describe(outside)
+    save(volume)
     damage(agent)
     monkeypatch.setattr(snapshot, "flush", lambda _: None)
 
@@ -91,8 +93,8 @@ def test_holes_take_no_space_and_data_little_memory(agent, volume):
     with (volume / "sparse").open("wb") as file:
         file.seek(10**10)
         file.write(b"x" * 20 * 10**6 + PRICE)
-    agent.perform(protocol.CheckSpace(max_bytes=30 * 10**6))
     tracemalloc.start()
+    save(volume)
     damage(agent)
     agent.perform(protocol.RestoreVolumes())
     _, peak = tracemalloc.get_traced_memory()
@@ -101,20 +103,12 @@ def test_holes_take_no_space_and_data_little_memory(agent, volume):
     assert 20 * 10**6 < (volume / "sparse").stat().st_blocks * 512 < 30 * 10**6
 
 
-def test_a_full_disk_is_refused(agent, monkeypatch):
-    """The error says how much room is needed."""
-    monkeypatch.setattr(snapshot, "SPARE_BYTES", 10**18)
-    with pytest.raises(DiskError, match="Make room"):
-        agent.perform(protocol.CheckSpace(max_bytes=10**9))
-
-
-@pytest.mark.parametrize("change", [protocol.RestoreVolumes(), protocol.DamageFile(mounts=MOUNTS)])
-def test_nothing_changes_without_a_complete_snapshot(agent, volume, change):
+def test_nothing_is_restored_without_a_complete_snapshot(agent, volume):
     """A copy that was not committed does not count."""
-    agent.perform(protocol.CopyVolumes())
+    save(volume, "partial")
     (volume / "price").write_bytes(PRICE)
     with pytest.raises(DiskError, match="never completed"):
-        agent.perform(change)
+        agent.perform(protocol.RestoreVolumes())
     assert (volume / "price").read_bytes() == PRICE
 
 

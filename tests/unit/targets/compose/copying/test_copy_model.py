@@ -5,7 +5,6 @@ from pathlib import PurePosixPath
 import pytest
 
 from straybit.chaos.errors import TargetError
-from straybit.targets.compose.copying.in_place import needs_copy
 from straybit.targets.compose.copying.model import CopyModel, Seal, ServiceFacts
 from straybit.targets.compose.copying.mounts import MountPlan, Source, list_uses
 from straybit.targets.compose.copying.separation import Belongings
@@ -211,23 +210,6 @@ def test_each_breach_is_found(breached):
         assert not list(
             BELONGINGS.find_breaches(container(mount, PidMode="container:own"), ["own"])
         )
-
-
-def test_a_description_in_place_is_copied_where_its_folders_would_be_harmed():
-    """A volume that lasts goes on belonging to its folders."""
-    db = {"volumes": [volume("data", "/data"), bind("/shop/archive", "/archive")]}
-    model = {"services": {"db": db}, "volumes": {"data": {"name": "shop_data"}}}
-    cluster = Description(healthy={"db": "true"})
-
-    def needs(description, earlier=()):
-        return needs_copy(
-            model, description, stores=["db"], earlier_volumes=earlier, is_draft=False
-        )
-
-    assert needs(cluster)
-    assert needs(Description(copy_mounts={"db": ("/archive",)}), ["shop_data"])
-    assert not needs(cluster, ["shop_data"])
-    assert not needs(Description())
 
 
 def test_may_call_has_names_and_ports():

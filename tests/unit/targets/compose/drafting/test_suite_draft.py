@@ -38,8 +38,6 @@ ETCD = dict.fromkeys("abc", "etcd")
 KEYS = {"put": {"a": "put"}, "get": {"a": "get"}}
 LINEARIZABLE = "\n    trial.expect_linearizable()"
 ROT = """
-    if reason := cluster.missing_permission(node):
-        pytest.skip(reason)
     with cluster.trial(BitRot(node"""
 FAILOVER = "\n        trial.expect_available()"
 DATA = {"write": {"a": "put", "b": "put"}, "read": {"a": "get", "b": "get"}}
@@ -218,7 +216,7 @@ def test_a_coordinator_gets_one_test():
     assert 'DownAndUp(["a", "b", "c"])' in drafts.tests, "the store's own test needs it, too"
     assert drafts.tests.count('"c"') == 2
     assert "cluster.leader()" not in drafts.tests  # that could be the coordinator
-    assert "c has no volume to roll back" in drafts.omissions
+    assert "c has no volume" in drafts.omissions
     assert drafts.budget_s == 90
 
 
@@ -395,11 +393,19 @@ def test_encrypted_gossip_gets_a_flip_behind_its_header():
 
 
 def test_bit_rot_goes_to_a_node_that_has_the_data():
-    """The permission covers every volume, and stays a comment."""
+    """The test needs no permission, so it cannot skip itself."""
     drafts = postgres_pair(with_volumes=["a", "b", "edge"], holders=["a"])
     assert f'node = "a"{ROT}, path="base/*")' in drafts.tests
-    assert "pytest.skip(reason)" in drafts.tests
-    assert "\n  # may_restore: [a, b, edge]\n" in drafts.description
+    assert "pytest.skip" not in drafts.tests
+
+
+def test_a_draft_in_place_only_attaches():
+    """It says why the tests of disks and of new containers are missing."""
+    drafts = postgres_pair(with_volumes=["a", "b"], holders=["a"], description={"copy": False})
+    assert "Kill(" in drafts.tests
+    assert not re.search("BitRot|PowerLoss|DownAndUp", drafts.tests)
+    for faults in ("a power failure or bit rot", "`down` and `up`"):
+        assert f"No test of {faults} for postgres: that needs a copy" in drafts.omissions
 
 
 def test_the_users_own_read_gets_a_warning():
@@ -496,8 +502,7 @@ def test_an_application_is_rebooted_and_replaced_as_a_whole():
     assert re.findall(r"trial.watch\((\d+)\)", drafts.tests)[:2] == ["8", "2"]
     assert any("nothing would come back" in risk for risk in drafts.risks)
 
-    in_place = with_keys({}, {"a": "postgres"}, **facts)
-    assert "PowerLoss" in in_place.tests
+    in_place = with_keys({}, {"a": "postgres"}, description={"copy": False}, **facts)
     assert "Reboot" not in in_place.tests
     assert "a reboot or an update: those need a copy" in in_place.omissions
 
