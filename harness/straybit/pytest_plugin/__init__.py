@@ -48,7 +48,7 @@ FLAGS = (
         "forbid-skip",
         (
             "Fail if a test that uses straybit is skipped, "
-            "for example because it may not damage a volume, "
+            "for example because it needs a copy, "
             "or if a blank in the description leaves a service untested."
         ),
     ),
