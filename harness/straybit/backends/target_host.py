@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.environment import OwnBackend
+from straybit.journal.unsaved import UnsavedData
 
 
 class TargetHost(OwnBackend):
@@ -21,3 +22,7 @@ class TargetHost(OwnBackend):
     def describe_gaps(self) -> list[str]:
         """Return a line for each other service whose recovery some trials have not checked."""
         return []
+
+    def find_unsaved(self, *, has_failed: bool) -> UnsavedData | None:
+        """Return what a change of the user's services would lose, if a test calls for one."""
+        return None

@@ -23,7 +23,7 @@ from straybit.targets.compose.description.unusable import why_empty, why_unreada
 from straybit.targets.compose.drafting.data_places import as_json, describe_places
 from straybit.targets.compose.drafting.description import DescriptionDraft
 from straybit.targets.compose.drafting.draft import SuiteDraft
-from straybit.targets.compose.drafting.risks import list_risks
+from straybit.targets.compose.drafting.risks import list_precautions, list_risks
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.drafting.watch import watch_application
 from straybit_faults.client import ProxyError
@@ -184,6 +184,8 @@ def _summarize(folder: Path, seen: SeenApplication, description: DescriptionDraf
         click.echo("These risks show without any test, worst first:")
         for risk in risks:
             click.echo(f"  {gate.quote(risk)}")
+    for line in list_precautions(seen):
+        click.echo(gate.quote(line))
     click.echo("Then run the suite:" if blanks else "Run the suite:")
     click.echo(f"  pytest {shlex.quote(str(folder))}")
 

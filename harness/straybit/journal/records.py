@@ -16,6 +16,7 @@ from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
 from straybit.journal.service_lines import ServiceLine
 from straybit.journal.storms import StormRecord
+from straybit.journal.unsaved import UnsavedData
 from straybit.outcome import DANGEROUS, Outcome
 from straybit_faults.receipt import Receipt
 
@@ -478,6 +479,8 @@ class SuiteTest(JournalRecord, frozen=True, kw_only=True):
     """None without a trial, and in the journals of versions up to 0.8."""
     earlier_summaries: tuple[AttemptSummary, ...] = ()
     """The earlier attempts that failed or saw harm."""
+    unsaved: UnsavedData | None = None
+    """Only if it has not passed, or has advised a change of a compose application."""
 
     @property
     def reason(self) -> str:

@@ -19,6 +19,7 @@ from straybit.apps.scan.pytest.options import is_on, report_folder
 from straybit.pytest_plugin.commands import repeat_command
 
 if TYPE_CHECKING:
+    from straybit.backends.target_host import TargetHost
     from straybit.chaos.trial.trials import Trials
     from straybit.journal.attempts import AttemptSummary
     from straybit.journal.data_checks import DataCheck
@@ -62,6 +63,7 @@ class ClusterTest:
     kept_logs: Path | None = None
     untested: Mapping[str, str] = field(default_factory=dict)
     find_gaps: Callable[[], Iterable[str]] = tuple
+    host: TargetHost | None = None
 
     @property
     def storms(self) -> tuple[StormRecord, ...]:
@@ -344,6 +346,7 @@ def _with_evidence(summary: ReportedTest, test: ClusterTest) -> ReportedTest:
         data=test.data,
         log=test.log,
         storms=test.storms,
+        unsaved=test.host.find_unsaved(has_failed=bool(test.status)) if test.host else None,
     )
 
 

@@ -25,11 +25,16 @@ def code(text: str) -> str:
 
 
 def python_block(source: str) -> str:
+    """Like `code_block`, for Python."""
+    return code_block(source, "python")
+
+
+def code_block(source: str, language: str = "") -> str:
     """Return a block of code, in a fence that is longer than any backticks inside it."""
     text = quote_lines(source.rstrip())
     longest = max(map(len, re.findall("`+", text)), default=0)
     fence = "`" * max(3, longest + 1)
-    return f"{fence}python\n{text}\n{fence}"
+    return f"{fence}{language}\n{text}\n{fence}"
 
 
 def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:

@@ -10,7 +10,7 @@ from jinja2 import ChoiceLoader, Environment, PackageLoader, StrictUndefined, Te
 from straybit.quoting import gate
 from straybit.report.demo_runs import is_reproduced, label_of
 from straybit.report.facts import seconds
-from straybit.report.markdown import code, plain, python_block
+from straybit.report.markdown import code, code_block, plain, python_block
 from straybit_faults.text import printable
 
 _SPACE_BEFORE_UNIT = re.compile(r"(?<=\d) (?=(?:%|s|ms|min|h)\b|%)")
@@ -37,6 +37,7 @@ def template(name: str, package: str = "straybit.report") -> Template:
         "slug": str.lower,
         "plain": plain,
         "code": code,
+        "code_block": code_block,
         "python_block": python_block,
     }
     environment.globals.update(label_of=label_of, is_reproduced=is_reproduced)

@@ -81,6 +81,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `when` has a pattern for the whole value of some settings, of a node or of the description.
     Unless the survey shows that they all match on one node, the cause is at most possible.
     `in_cluster` is a further sentence of the cause, unless the store is a single server.
+    With `is_in_memory`, even a clean stop loses all data, so every change needs the remedy first.
     `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
     """
 
@@ -91,6 +92,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     also: tuple[Risk, ...] = ()
     process: str = ""
     needs_failover: bool = False
+    is_in_memory: bool = False
     when: dict[str, str] = {}
     manual: str = ""
     remedy: str = ""
@@ -201,6 +203,8 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `dataset_remedies` has one for each flaw that a user's dataset can have, such as `is unlogged`.
     `in_config` has the default of each setting that the survey must read in the configuration file.
     `folder_setting` is the option or variable that chooses this folder.
+    With `saves_in_working_folder`, that is the default, and may be empty until the server stops.
+    With `names_data_after_host`, a server with another host name does not find its data.
 
     The remaining facts are about its public images.
     Before a container starts, `mention` finds the store in its image's name or in its command.
@@ -237,6 +241,8 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     can_coordinate: bool = False
     data_marker: str = ""
     folder_setting: str = ""
+    saves_in_working_folder: bool = False
+    names_data_after_host: bool = False
     databases: tuple[str, ...] = ()
     dataset_remedies: dict[str, str] = {}
     in_config: dict[str, str] = {}

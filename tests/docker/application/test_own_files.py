@@ -1,9 +1,9 @@
 """The files and the SQLite of an application, each with a planted loss."""
 
 import json
-import re
 
 import pytest
+from following_advice import run_steps
 from small_applications import (
     POLICY,
     SERVE,
@@ -17,6 +17,7 @@ from small_applications import (
 )
 
 from straybit import DownAndUp, Kill, Reboot, TrialFailed
+from straybit.report.suite.saving_steps import describe_steps
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -84,7 +85,7 @@ def test_uploads_that_a_row_names_must_survive(start, settings, place):
     message = failure_of(cluster, DownAndUp())
     assert "your folder /srv/uploads in web has lost 2 files, such as /srv/uploads/2027" in message
     assert f"which a row names. It is {place}" in message
-    assert 'volumes: ["web-uploads:/srv/uploads"]' in message
+    assert 'volumes: ["web-srv-uploads:/srv/uploads"]' in message
     assert 'add to own_data:\n    web: {exempt: ["/srv/uploads"]}' in message
     assert "secret" not in message
 
@@ -116,12 +117,11 @@ def test_a_new_volume_that_hides_uploads_is_named_with_commands_that_keep_them(s
     project.write(gallery(uploads="/srv/uploads"), volumes={"data": {}})
     upload_in_original(project)
     services = gallery(uploads="/srv/uploads", mounts=["uploads:/srv/uploads"])
-    gaps = gaps_of(start(services, DESCRIPTION, volumes=["data", "uploads"]))
-    assert "Your next `up` loses 1 file" in gaps
+    cluster = start(services, DESCRIPTION, volumes=["data", "uploads"])
+    assert "Your next `up` loses 1 file" in gaps_of(cluster)
 
-    save, restore = re.findall("`docker compose (cp .*?)`", gaps)
-    for command in (save, "up --detach", restore):
-        project.run(f"{original_of(project)} {command}")
+    unsaved = cluster._site.system.backend.find_unsaved(has_failed=False)
+    run_steps(project, "\n".join(describe_steps(unsaved)))
     found = project.run(f"{original_of(project)} exec -T web find /srv/uploads -type f")
     assert found.startswith("/srv/uploads/2027/01/photo-")
 
@@ -248,7 +248,7 @@ def test_init_lists_the_data_and_an_empty_application_is_not_intact(project):
     upload_in_original(project)
     project.run("docker compose restart --timeout=0")
     output = project.run("straybit init --file compose.yaml --data-json data.json used")
-    assert 'Add `volumes: ["web-uploads:/srv/uploads"]`' in output
+    assert 'volumes: ["web-srv-uploads:/srv/uploads"]' in output
     places = json.loads((project.folder / "data.json").read_text())["data"]
     uploads = {"service": "web", "kind": "folder", "path": "/srv/uploads", "place": "layer"}
     assert {**uploads, "files": 1, "size": 13, "is_data": True, "survives": False} in places

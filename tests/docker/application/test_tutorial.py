@@ -9,6 +9,7 @@ from shutil import copytree
 
 import pytest
 from drafting import ROOT, with_images
+from following_advice import run_steps, steps_in
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
 
@@ -59,6 +60,11 @@ def follow(project, commands, *, test="", exit_code=0):
     return project.run(last, exit_codes=[exit_code])
 
 
+def as_in_manual(project, text):
+    """Give the project the name of the example's folder, which needs no option."""
+    return text.replace(f" -p {project.name}", "").replace(project.name, "uploads")
+
+
 def start_and_draft(project):
     """Follow the quickstart up to the drafted suite."""
     _, use, init, *_ = blocks_of(QUICKSTART, "sh")
@@ -85,14 +91,18 @@ def example(project):
 def test_the_quickstart_goes_from_red_to_green(example):
     """`down` and `up` lose the upload, until it is in a volume."""
     *_, first_run, second_run = blocks_of(QUICKSTART, "sh")
-    _, red, lost_upload, _, green = blocks_of(QUICKSTART, "text")
+    _, red, lost_upload, _, steps, green = blocks_of(QUICKSTART, "text")
     (remedy,) = blocks_of(QUICKSTART, "diff")
     start_and_draft(example)
 
     output = follow(example, first_run, test=DOWN_AND_UP, exit_code=1)
     assert_shown(output, without_other_rows(red, DOWN_AND_UP) + lost_upload)
+    assert_shown(as_in_manual(example, steps_in(output)), steps_in(steps))
 
     apply_diff(example.compose_file, remedy)
+    run_steps(example, output)
+    example.run("docker compose up --wait")
+    assert example.run("docker compose exec -T web sh -c 'cat /app/uploads/*'") == "hello"
     output = follow(example, second_run, test=DOWN_AND_UP)
     assert_shown(output, without_other_rows(green, DOWN_AND_UP))
     assert "compared 1 file at rest" in output
@@ -100,15 +110,14 @@ def test_the_quickstart_goes_from_red_to_green(example):
 
 def test_the_reboot_goes_from_red_to_green_in_ci(example):
     """It needs a restart policy, and with writes an fsync. The last run has no original."""
-    *_, first_run, second_run = blocks_of(QUICKSTART, "sh")
-    _, red, _, stays_down, _ = blocks_of(QUICKSTART, "text")
+    *_, first_run, _ = blocks_of(QUICKSTART, "sh")
+    _, red, _, stays_down, _, _ = blocks_of(QUICKSTART, "text")
     start_and_draft(example)
     output = follow(example, first_run, test=REBOOT, exit_code=1)
     assert_shown(output, without_other_rows(red, REBOOT) + stays_down)
 
     apply_diff(example.compose_file, *blocks_of(QUICKSTART, "diff"))
-    move_uploads, _ = second_run.split("pytest")
-    follow(example, move_uploads)
+    run_steps(example, output)
 
     with_writes, with_fsync = blocks_of(WRITES, "sh")
     lost_writes, green = blocks_of(WRITES, "text")

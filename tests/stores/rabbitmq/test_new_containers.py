@@ -41,7 +41,7 @@ def test_without_a_host_name_both_tests_fail(project):
     draft_with_upgrade(project, {})
     output = expect_verdicts(project, {ROLL: LOST, DOWN: LOST}, "--straybit-budgets=recovered=30s")
     assert "cause: rabbit has named /var/lib/rabbitmq/mnesia/rabbit@" in output
-    assert "rabbit:\n        hostname: rabbit\nThat change" in output
+    assert 'rabbit:\n        hostname: "rabbit"\nA cache' in output
 
 
 def test_with_a_host_name_both_pass(project):

@@ -1,11 +1,9 @@
 """The drafted test of `down` and `up` agrees with compose itself, and its remedy works."""
 
-import re
-
 import pytest
 from drafted_suite import expect_verdicts
 from drafting import DOWN, POWER, ROT
-from ruamel.yaml import YAML
+from following_advice import add_lines
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -15,19 +13,6 @@ ASK = "docker compose exec cache redis-cli"
 UP = "docker compose up --wait"
 HEALTHCHECK = {"healthcheck": {"test": "redis-cli -e get price", "interval": "1s"}}
 LOST = "failed SILENT .* acknowledged writes are missing"
-
-
-def apply_remedy(project, output):
-    """Add the lines that a failure has printed to the project's compose file."""
-    yaml = YAML(typ="safe")
-    lines = re.search(r"add these lines to the compose file:\n((?: {4}.*\n)+)", output)[1]
-    model, additions = yaml.load(project.compose_file), yaml.load(lines)
-    for name, settings in additions["services"].items():
-        service = model["services"][name]
-        volumes = [*service.get("volumes", ()), *settings.get("volumes", ())]
-        model["services"][name] = service | settings | {"volumes": volumes}
-    model["volumes"] = model.get("volumes", {}) | additions.get("volumes", {})
-    yaml.dump(model, project.compose_file)
 
 
 @pytest.mark.parametrize(
@@ -66,7 +51,7 @@ def test_a_redis_without_a_volume_gets_the_faults_of_disks(project):
 
     assert "Likely cause: cache keeps its data in /data, which is in no volume." in output
     assert 'cluster.accept_risk("lost writes", "lost old data")' in output
-    apply_remedy(project, output)
+    add_lines(project, output)
     expect_verdicts(project, {DOWN: "passed MASKED"})
 
 
@@ -76,7 +61,7 @@ def test_a_volume_beside_the_data_is_named(project):
     service = REDIS | {"command": command, "volumes": ["kept:/data"]}
     project.write({"cache": service}, volumes={"kept": {}})
     project.init(in_place=True)
-    advice = "use the volume that cache has: set `--dir` to /data"
+    advice = "Its volume at /data has none of that data."
     assert advice in expect_verdicts(project, {DOWN: LOST, POWER: "passed MASKED"}, QUICK)
 
     project.run(UP)

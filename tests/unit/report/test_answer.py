@@ -1,9 +1,12 @@
 """The short answer of a run tells each cause once, the worst first, and claims only what held."""
 
+from msgspec.structs import replace
+
 from straybit.chaos.errors import TrialFailed
 from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.journal.attempts import AttemptSummary
 from straybit.journal.records import Explanation, Finding, PytestResult, SuiteTest
+from straybit.journal.unsaved import UnsavedData, UnsavedPath
 from straybit.report.console.answer import render_answer
 from straybit.report.console.failure import describe_finding
 from straybit.report.facts import OWN_DEFENCES
@@ -119,3 +122,13 @@ def test_a_restore_does_not_claim_that_nothing_was_lost():
     """The writes after its backup are."""
     (_, line) = lines_of([ran("backup", "passed", "the loss", kind="Disaster")])
     assert line.startswith("  The data from before the backup was back")
+
+
+def test_the_steps_that_keep_the_data_come_once_and_are_never_wrapped():
+    """A command that is split in two would let the next one run after a failure."""
+    path = UnsavedPath(service="web", container="shop-web-1", path="/srv/all of the uploads")
+    tests = [failed("kill", "lost writes", UNSAVED), failed("reboot", "no recovery", NO_POLICY)]
+    answer = find_answer([replace(one, unsaved=UnsavedData(paths=(path,))) for one in tests], [])
+    lines = [line.text.strip() for line in render_answer(answer, width=40)]
+    save = "docker cp 'shop-web-1:/srv/all of the uploads' - > saved-data/web-1.tar &&"
+    assert lines.count("Before the next `up`:") == lines.count(save) == 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Self
 
 
@@ -37,3 +38,10 @@ class AsideLine(str):
 def possible_cause(text: str, where: str = "") -> CauseLine:
     """Return the line for a cause that the evidence neither shows nor rules out."""
     return CauseLine(text, where, label="Possible cause")
+
+
+def remedy_lines(remedy: str) -> Iterator[str]:
+    """Yield the lines of a remedy that may have several."""
+    first, *more = remedy.splitlines()
+    yield RemedyLine(first)
+    yield from map(AsideLine, more)

@@ -13,6 +13,7 @@ from straybit.journal.records import Explanation, Finding, SuiteTest
 from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.suite.cells import INTACT
+from straybit.report.suite.saving_steps import TITLE, describe_steps, merge_unsaved
 from straybit.report.suite.wording import join_phrases
 
 NOT_TESTED = "Not tested"
@@ -68,6 +69,8 @@ class Answer:
     problems: Sequence[Problem]
     omitted: str
     sections: Sequence[Section]
+    steps: Section | None = None
+    """How to apply any change without a loss. It must never be shortened."""
 
     @property
     def title(self) -> str:
@@ -98,7 +101,13 @@ def find_answer(
         Section(NOT_TESTED, gaps),
     ]
     omitted = f"The report has {more} more." if more else ""
-    return Answer(shown, omitted, [section for section in sections if section.lines])
+    steps = describe_steps(merge_unsaved(test.unsaved for test in tests if test.unsaved))
+    return Answer(
+        shown,
+        omitted,
+        [section for section in sections if section.lines],
+        Section(TITLE, steps) if steps else None,
+    )
 
 
 def is_about_users_system(tests: Sequence[SuiteTest]) -> bool:

@@ -23,6 +23,7 @@ from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import SourceExcerpt, SpanKind, TimelineSpan
 from straybit.journal.service_lines import ServiceLine
 from straybit.journal.storms import StormRecord
+from straybit.journal.unsaved import UnsavedData
 from straybit.outcome import Outcome
 from straybit.report.console.accounts import Account, account_for_repair, account_for_trial
 from straybit.report.picture import ends_of
@@ -59,6 +60,7 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     not_tested: tuple[str, ...] = ()
     """What its module and its target say is not tested."""
     not_applicable: tuple[str, ...] = ()
+    unsaved: UnsavedData | None = None
 
 
 def records_of(trials: Sequence[Trial]) -> dict[Trial, records.Trial]:

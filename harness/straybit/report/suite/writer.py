@@ -126,6 +126,7 @@ class SuiteJournal:
             repeat_of=repeat_of,
             summary=summarize_attempt(test, status),
             earlier_summaries=test.earlier_summaries,
+            unsaved=test.unsaved,
         )
         self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)
         self._store_histories(test, round_histories)

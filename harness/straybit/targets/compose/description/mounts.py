@@ -6,8 +6,6 @@ if it finds none. The service then fails in a way of its own, or runs without it
 
 from __future__ import annotations
 
-import re
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -69,33 +67,6 @@ def _engine_lacks(source: Path, image: str) -> bool:
         return "source path does not exist" in error.reason
 
 
-def describe_tmpfs_move(service: str, folder: str) -> str:
-    """Like `describe_move`. `docker compose cp` cannot read a tmpfs, and a stop empties it."""
-    return (
-        f"Remove its tmpfs, too. That loses what is in {folder} now, "
-        f"so first save that with a command inside {service}, while it still runs"
-    )
-
-
 def describe_move(service: str, folder: str) -> str:
-    """Say how the files in a container's folder get into a new volume there."""
-    save, restore = _copy_commands(service, folder)
-    return f"Run `{save}` before the next `up`, and `{restore}` after it"
-
-
-def describe_database_move(service: str, folder: str) -> str:
-    """Like `describe_move`. A database must not be open during either copy."""
-    name = shlex.quote(service)
-    save, restore = _copy_commands(service, folder)
-    return (
-        f"Before the next `up`, run `docker compose stop {name}` and `{save}`. "
-        f"Save any other folder of {service} now, too. Then replace its container with "
-        f"`docker compose create {name}`, and run `{restore}`"
-    )
-
-
-def _copy_commands(service: str, folder: str) -> tuple[str, str]:
-    """Each folder is saved under its own name, since a second one would land inside the first."""
-    place = shlex.quote(f"{service}:{folder}")
-    saved = re.sub(r"\W+", "-", f"saved-{service}-{folder}")
-    return f"docker compose cp -a {place} {saved}", f"docker compose cp -a {saved}/. {place}"
+    """Say how the files in a container's folder get into a new mount there."""
+    return f'The steps under "Before the next `up`" move {folder} of {service} into it'

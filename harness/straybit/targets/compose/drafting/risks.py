@@ -9,11 +9,14 @@ from enum import Enum
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
+from straybit.report.suite.saving_steps import TITLE, describe_steps
 from straybit.stores.facts import KnownStore, Weakness
 from straybit.stores.roles import has_process
 from straybit.stores.weaknesses import Presence, assess, is_met, quote_setting
 from straybit.targets.compose.drafting.seen import SeenApplication
+from straybit.targets.compose.evidence.original_data import ServiceFolder
 from straybit.targets.compose.evidence.policy_advice import NOTHING_COMES_BACK
+from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
 
 MAX_NAMED = 3
 
@@ -32,13 +35,7 @@ class _Event(Enum):
 def list_risks(seen: SeenApplication) -> list[str]:
     """Return a sentence for each, worst first."""
     reasons = defaultdict(list)
-    at_risk = [one for one in seen.data_places if one.is_data and not one.survives]
-    reasons[_Event.NEW_CONTAINER] = [one.describe_risk() for one in at_risk]
-    for name, folder in seen.unmounted:  # a store may not have saved anything yet
-        if not any(one.service == service_of(name) for one in at_risk):
-            reasons[_Event.NEW_CONTAINER].append(
-                f"{name} keeps its data in {folder}, which is in no volume"
-            )
+    reasons[_Event.NEW_CONTAINER] = [reason for reason, _ in _outside_volumes(seen)]
     for cluster in seen.known:
         tried = seen.tried_store(cluster)
         if cluster.store is None or tried is None or tried.survey is None:
@@ -55,6 +52,30 @@ def list_risks(seen: SeenApplication) -> list[str]:
         for reason in reasons[event]:
             by_reason.setdefault(reason, f"{event.value}: {reason}.")
     return [*by_reason.values(), *_of_a_reboot(seen), *seen.risks]
+
+
+def list_precautions(seen: SeenApplication) -> list[str]:
+    """Return the lines that give the data volumes, and that keep it through any change."""
+    folders = [folder for _, folder in _outside_volumes(seen)]
+    surveys = filter(None, (store.survey for store in seen.stores))
+    lines = []
+    if folders:
+        remedy = suggest_volumes(folders, seen.original)
+        lines += f"To keep the data in new containers, {remedy}".splitlines()
+    if steps := describe_steps(seen.original.find_unsaved(folders, surveys)):
+        lines += [f"{TITLE}:", *(f"  {line}" for line in steps)]
+    return lines
+
+
+def _outside_volumes(seen: SeenApplication) -> Iterator[tuple[str, ServiceFolder]]:
+    """Yield why a new container loses some data, and the folder that needs a volume."""
+    at_risk = [one for one in seen.data_places if one.is_data and not one.survives]
+    for one in at_risk:
+        yield f"{one}, which is {one.place}", ServiceFolder(one.service, one.folder)
+    for name, folder in seen.unmounted:  # a store may not have saved anything yet
+        if not any(one.service == service_of(name) for one in at_risk):
+            reason = f"{name} keeps its data in {folder}, which is in no volume"
+            yield reason, ServiceFolder(service_of(name), folder)
 
 
 def _of_a_reboot(seen: SeenApplication) -> Iterator[str]:

@@ -15,6 +15,7 @@ from straybit.stores.roles import RoleMatch, has_process
 from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.description.description import Description, S3Settings
 from straybit.targets.compose.drafting.data_places import DataPlace
+from straybit.targets.compose.evidence.original_data import OriginalData
 from straybit.targets.compose.network.traffic import TEST, link_ends
 
 ROUTINE_S = 3.0
@@ -171,6 +172,8 @@ class SeenApplication:
     """A sentence for each thing that its copy has lacked."""
     risks: Sequence[str] = ()
     """Those of them that are defects of the application."""
+    original: OriginalData = field(default_factory=OriginalData)
+    """The user's own containers."""
 
     @cached_property
     def calls(self) -> list[tuple[str, str]]:

@@ -50,6 +50,7 @@ from straybit.targets.compose.drafting.seen import (
     known_clusters,
 )
 from straybit.targets.compose.drafting.tryout import CommandTryout
+from straybit.targets.compose.evidence.original_reader import read_original
 from straybit.targets.compose.evidence.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.session import (
@@ -115,7 +116,7 @@ def watch_application(
         if services.copy is not None:
             gaps = [*services.copy.find_gaps(), *seen.gaps]
             seen = replace(seen, gaps=gaps, risks=services.copy.risks)
-    return _with_backups(seen, application)
+    return _with_backups(replace(seen, original=read_original(application)), application)
 
 
 def _show_addresses(services: ComposeServices, say: Say) -> None:

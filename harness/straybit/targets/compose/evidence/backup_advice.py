@@ -17,6 +17,7 @@ from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
 from straybit.stores.facts import BackupFacts
 from straybit.targets.compose.evidence.own_data_advice import explain_places, suggest_exemption
+from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes
 
 _OWN_TOOL = "use the store's own tool, in a way that takes one snapshot of all data."
 _FAIL_LOUDLY = (
@@ -33,7 +34,10 @@ _FindFacts = Callable[[Sequence[str]], BackupFacts | None]
 
 
 def explain_restore(
-    history: TrialHistory, risks: Sequence[Risk], find_facts: _FindFacts
+    history: TrialHistory,
+    risks: Sequence[Risk],
+    find_facts: _FindFacts,
+    suggest_volumes: SuggestVolumes,
 ) -> Iterator[str]:
     """Yield the causes of these risks, and their remedies."""
     if not set(risks) - {Risk.LATE_RECOVERY}:
@@ -45,7 +49,7 @@ def explain_restore(
     if cause := next(causes, None):
         yield from _explain(cause)
     elif own_harms:
-        yield from _explain_omissions(history, backup, own_harms)
+        yield from _explain_omissions(history, backup, own_harms, suggest_volumes)
     else:
         yield from _explain(_guess(restores, find_facts))
 
@@ -89,12 +93,15 @@ def _is_old(restore: Restore) -> bool:
 
 
 def _explain_omissions(
-    history: TrialHistory, backup: BackupRecord, harms: Sequence[DatasetHarm]
+    history: TrialHistory,
+    backup: BackupRecord,
+    harms: Sequence[DatasetHarm],
+    suggest_volumes: SuggestVolumes,
 ) -> Iterator[str]:
     for check in history.own_data:
         if not (own := [harm for harm in harms if harm.store == check.store]):
             continue
-        yield from explain_places(own, check)
+        yield from explain_places(own, check, suggest_volumes)
         if in_volumes := [harm for harm in own if not harm.place]:
             yield from _explain(_diagnose_omission(check, in_volumes))
         yield from suggest_exemption(own, check)

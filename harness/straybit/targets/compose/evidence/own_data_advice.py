@@ -3,25 +3,21 @@
 from __future__ import annotations
 
 import json
-import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from posixpath import basename, dirname
+from posixpath import dirname
 
 from straybit.chaos.checkers.data.own import MAX_LINES, OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.own_data import DatasetHarm
 from straybit.chaos.checkers.recovery import check_recovery
-from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
-from straybit.chaos.history.own_data import OwnDataCheck, Place
+from straybit.chaos.history.advice import CauseLine, RemedyLine, remedy_lines
+from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore
-from straybit.targets.compose.description.mounts import (
-    describe_database_move,
-    describe_move,
-    describe_tmpfs_move,
-)
+from straybit.targets.compose.evidence.original_data import ServiceFolder
+from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes
 
 _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 _CRASHES = frozenset({"Kill", "PowerLoss", "Reboot"})
@@ -76,7 +72,9 @@ class OwnDataAdvice:
             yield from _describe_exemption(self._harms, f"stores.{harm.store}")
 
 
-def explain_application(findings: TrialFindings, risks: Sequence[Risk]) -> Iterator[str]:
+def explain_application(
+    findings: TrialFindings, risks: Sequence[Risk], suggest_volumes: SuggestVolumes
+) -> Iterator[str]:
     """Explain the harm to files and to SQLite, and the tables that a start has wiped."""
     checks = {check.store: check for check in findings.history.own_data}
     by_store = defaultdict(list)
@@ -86,7 +84,7 @@ def explain_application(findings: TrialFindings, risks: Sequence[Risk]) -> Itera
     for store, harms in by_store.items():
         check = checks[store]
         yield from _explain_wipes(harms)
-        yield from explain_places(harms, check)
+        yield from explain_places(harms, check, suggest_volumes)
         yield from suggest_exemption(harms, check)
 
 
@@ -116,7 +114,9 @@ def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[str]:
         yield RemedyLine("let it create only what is missing, as migrations do.")
 
 
-def explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
+def explain_places(
+    harms: Sequence[DatasetHarm], check: OwnDataCheck, suggest_volumes: SuggestVolumes
+) -> Iterator[str]:
     """Name the folders of one check that are in no volume, with the lines to add."""
     places = {_folder_of(harm.dataset): harm.place for harm in harms if harm.place}
     if not places:
@@ -124,14 +124,9 @@ def explain_places(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterato
     service, folders = check.service, list(places)[:MAX_LINES]
     for folder in folders:
         yield CauseLine(f"{service} keeps data in {folder}, which is {places[folder]}.")
-    yield RemedyLine(f"add this to what {service} has, and the name to the top-level `volumes`:")
-    yield AsideLine(f"    {suggest_volumes(service, folders)}")
-    is_database = check.files is None
-    for folder in folders:
-        move = suggest_move(service, folder, place=places[folder], is_database=is_database)
-        yield AsideLine(f"{move}.")
+    yield from remedy_lines(suggest_volumes([ServiceFolder(service, one) for one in folders]))
     if check.files and (unused := check.files.unused_points):
-        yield f"Its volume at {unused[0]} has no files. That may be meant for this data."
+        yield f"Its volume at {unused[0]} has no files."
 
 
 def _path_of(dataset: Dataset) -> str:
@@ -141,22 +136,6 @@ def _path_of(dataset: Dataset) -> str:
 
 def _folder_of(dataset: Dataset) -> str:
     return dataset.name if dataset.kind == "folder" else dirname(_path_of(dataset))
-
-
-def suggest_move(service: str, folder: str, *, place: Place, is_database: bool) -> str:
-    """Say how the data in a folder gets into its new volume."""
-    if place is Place.TMPFS:
-        return describe_tmpfs_move(service, folder)
-    if is_database:
-        return describe_database_move(service, folder)
-    return describe_move(service, folder)
-
-
-def suggest_volumes(service: str, folders: Sequence[str]) -> str:
-    """Return the line of a compose file that mounts a named volume at each folder."""
-    names = (re.sub("[^A-Za-z0-9]+", "-", f"{service}-{basename(one)}") for one in folders)
-    entries = [f"{name}:{folder}" for name, folder in zip(names, folders, strict=True)]
-    return f"volumes: {_as_list(entries)}"
 
 
 def _describe_exemption(harms: Sequence[DatasetHarm], key: str, service: str = "") -> Iterator[str]:

@@ -9,7 +9,7 @@ from straybit.report.suite.wording import join_phrases
 
 NOTHING_COMES_BACK = (
     "No service has a `restart` policy, so nothing would come back by itself after a reboot. "
-    "Give each `restart: unless-stopped`."
+    "Give each `restart: unless-stopped`, except for jobs, which it would run again and again."
 )
 
 

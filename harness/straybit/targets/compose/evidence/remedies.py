@@ -16,7 +16,7 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.full_copies import is_left_behind
 from straybit.chaos.checkers.leaders import find_handovers
 from straybit.chaos.checkers.stores import stores_by_service
-from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
+from straybit.chaos.history.advice import CauseLine, remedy_lines
 from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.records import Diagnosis, TrialHistory
 from straybit.stores.facts import BackupFacts, KnownStore
@@ -29,6 +29,7 @@ from straybit.targets.compose.evidence.own_data_advice import (
     explain_application,
     has_other_harm,
 )
+from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes, suggest_volumes
 from straybit.targets.compose.network.traffic import without_port
 
 _AS_STORES_SEE_IT = {"DownAndUp": "Restart", "Update": "Restart", "Reboot": "PowerLoss"}
@@ -62,6 +63,7 @@ def explain_history(
     groups: Mapping[str, Sequence[str]],
     upstreams: Mapping[str, Sequence[str]] = MappingProxyType({}),
     of_writes: Mapping[str, Sequence[str]] = MappingProxyType({}),
+    suggest_volumes: SuggestVolumes = suggest_volumes,
 ) -> Iterator[str]:
     """Explain the harm in each known store that has shown some. `processes` are by container.
 
@@ -83,11 +85,12 @@ def explain_history(
 
     if history.has_restore:
         software = _Software(processes, groups, excluded=())
-        yield from explain_restore(history, risks, partial(_backup_facts, software))
+        find_facts = partial(_backup_facts, software)
+        yield from explain_restore(history, risks, find_facts, suggest_volumes)
         return
 
     findings = TrialFindings(history)
-    yield from explain_application(findings, risks)
+    yield from explain_application(findings, risks, suggest_volumes)
     risks = [risk for risk in risks if has_other_harm(findings, risk)]
 
     owners = stores_by_service(history)
@@ -143,10 +146,8 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[D
 
 
 def _explain(diagnosis: Diagnosis, where: str = "") -> Iterator[str]:
-    remedy, *more = diagnosis.remedy.splitlines()
     yield CauseLine(diagnosis.cause, where)
-    yield RemedyLine(remedy)
-    yield from map(AsideLine, more)
+    yield from remedy_lines(diagnosis.remedy)
 
 
 def _in_store(name: str) -> str:

@@ -27,7 +27,9 @@ class ContainerMaintenance(Maintenance):
 
     def describe_stop(self, node: str) -> str:
         """See Maintenance."""
-        return Stop.of(self.system.backend.services, container_of(node), node).describe()
+        if line := Stop.of(self.system.backend.services, container_of(node), node).describe():
+            self.system.backend.edits.note()
+        return line
 
     def diagnose_stop(self, node: str) -> Diagnosis | None:
         """See Maintenance."""

@@ -79,7 +79,6 @@ class _OldContainer:
             anonymous=[one for one in dropped if one not in added],
             named_after_host=self._path_with_host_name(in_volumes),
             unused_points=sorted(lasting.difference(one.point for one in in_volumes)),
-            folder_setting=store.folder_setting if store else "",
         )
 
     def _folders_in_volumes(self) -> Iterator[DataFolder]:

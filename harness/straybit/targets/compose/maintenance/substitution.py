@@ -73,5 +73,5 @@ class Substitution(ClusterChange):
         """See NewContainers."""
         with suppress(BackendError):  # advice must not change a verdict
             left_behind = find_left_behind(self._services, self._system.disks, self._replaced)
-            return diagnose(left_behind, self._services.application.model.get("volumes") or ())
+            return diagnose(left_behind, self._system.backend.edits)
         return None

@@ -14,7 +14,7 @@ from straybit.chaos.checkers.dependents import stores_work_since
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
 from straybit.chaos.checkers.stores import nodes_of
 from straybit.chaos.durations import format_duration
-from straybit.chaos.history.advice import CauseLine, RemedyLine
+from straybit.chaos.history.advice import CauseLine, remedy_lines
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.records import TrialHistory
@@ -24,6 +24,7 @@ from straybit.chaos.workload.once.application import ApplicationSurvey
 from straybit.chaos.workload.values import prefix_of
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.evidence.advised_edits import AdvisedEdits
 from straybit.targets.compose.evidence.recent_logs import quote_repeated_error
 from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.writes.causes import LostWrites
@@ -46,9 +47,10 @@ NO_WRITES = "What your application acknowledges: add `write` and `read` to the d
 class ApplicationWrites:
     """Knows the `Way` of each store that stands for the application."""
 
-    def __init__(self, services: ComposeServices, tracker: IdTracker) -> None:
+    def __init__(self, services: ComposeServices, tracker: IdTracker, edits: AdvisedEdits) -> None:
         self._services = services
         self._tracker = tracker
+        self._edits = edits
         self._ways: dict[str, Way] = {}
         self._listed: set[str] = set()
         """The stores whose `read` prints all ids."""
@@ -190,7 +192,7 @@ class ApplicationWrites:
         elif diagnosis := self._collect_evidence(ledger, history).diagnose():
             if diagnosis.remedy:
                 yield CauseLine(diagnosis.cause, where)
-                yield RemedyLine(diagnosis.remedy)
+                yield from remedy_lines(diagnosis.remedy)
             else:
                 yield f"Lost{where}: {diagnosis.cause}"
 
@@ -230,6 +232,7 @@ class ApplicationWrites:
             },
             is_unreadable=not ledger.lost,
             reads_all=ledger.store in self._listed,
+            suggest_volumes=self._edits.suggest_volumes,
         )
 
 

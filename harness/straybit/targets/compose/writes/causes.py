@@ -5,9 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from posixpath import dirname
 
+from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.records import Diagnosis
+from straybit.targets.compose.evidence.original_data import ServiceFolder
+from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes, suggest_volumes
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way
 from straybit_faults.disk.private.protocol import FileLoss
 
@@ -22,7 +26,10 @@ _ACKNOWLEDGE_LATE = (
     "acknowledge a job only when it is done. "
     "If the code is not yours, look for a setting that does that, like Celery's `task_acks_late`."
 )
-_KEEP_JOBS = "make both the queue and each job durable, and wait until the store confirms the job."
+_KEEP_JOBS = (
+    "make both the queue and each job durable, and wait until the store confirms the job. "
+    "If that takes a new queue, let the workers empty the old one before you delete it."
+)
 _FORGIVEN = (
     "Some file systems forgive that: ext4 with its default options writes such a file early, "
     "and straybit's disks do not."
@@ -52,6 +59,7 @@ class LostWrites:
     reads_all: bool = False
     is_unreadable: bool = False
     """Whether their reads have only failed. Then nothing but a damaged file explains that."""
+    suggest_volumes: SuggestVolumes = suggest_volumes
 
     def diagnose(self) -> Diagnosis | None:
         """Return the first cause that the evidence shows.
@@ -178,7 +186,9 @@ class LostWrites:
         for kept in () if self._row else self.way.files[:1]:
             if kept.place is not Place.MOUNT:
                 cause = f"{kept.container} keeps them in {kept.path}, which is {kept.place}."
-                return Diagnosis(cause, "mount a named volume there.")
+                folder = kept.path if kept.role is FileRole.FOLDER else dirname(kept.path)
+                remedy = self.suggest_volumes([ServiceFolder(service_of(kept.container), folder)])
+                return Diagnosis(cause, remedy)
             cause = f"{kept.container} had answered, but they never reached {kept.path}."
             return Diagnosis(cause, "answer only after the write or the commit has succeeded.")
         return None

@@ -1,12 +1,14 @@
 """What a new container keeps, when it starts, and what a failure says about it."""
 
 import re
+from types import SimpleNamespace
 
 import pytest
 
 from straybit.backends.containers.details import ContainerDetails, Mount
 from straybit.stores.catalog import known_stores
 from straybit.targets.compose.disks.data_folders import DataFolder, choose_point, folder_pattern
+from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
 from straybit.targets.compose.maintenance import settings
 from straybit.targets.compose.maintenance.advice import LeftBehind, diagnose
 from straybit.targets.compose.maintenance.order import StartOrder
@@ -85,19 +87,11 @@ def test_each_store_with_files_has_a_marker():
 
 
 def test_the_remedy_has_only_the_services_that_need_it():
-    """No volume can be mounted at the root, and replicas cannot share one."""
-    assert diagnose([LeftBehind("web", unused_points=["/logs"])]) is None
-    in_root = LeftBehind("cache", unmounted=[DataFolder("/", "/")], folder_setting="--dir")
+    """Replicas are named once."""
+    edits = SimpleNamespace(suggest_volumes=suggest_volumes)
+    assert diagnose([LeftBehind("web", unused_points=["/logs"])], edits) is None
     replica = LeftBehind("db", anonymous=[DataFolder("/data/db", "/data")])
 
-    remedy = diagnose([LeftBehind("web"), in_root, replica, replica]).remedy
+    remedy = diagnose([LeftBehind("web"), replica, replica], edits).remedy
 
     assert 'services:\n      db:\n        volumes: ["db-data:/data"]\n    volumes:' in remedy
-    assert "cache needs a named volume. Set `--dir`" in remedy
-    assert "a service of its own" in remedy
-
-
-def test_the_remedy_names_no_volume_that_exists():
-    """That may hold other data."""
-    db = LeftBehind("db", unmounted=[DataFolder("/a", "/a"), DataFolder("/b", "/b")])
-    assert '["db-data-2:/a", "db-data-3:/b"]' in diagnose([db], ["db-data"]).remedy

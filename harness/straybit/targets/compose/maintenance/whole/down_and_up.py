@@ -74,6 +74,8 @@ class WholeDownAndUp(ApplicationChange):
     def describe_effect(self) -> str:
         """See ApplicationChange."""
         lines = [stop.describe() for stop in self._stops]
+        if any(lines):
+            self._host.edits.note()
         with suppress(BackendError):
             lines += self._compose.describe_failed_jobs()
         return "; ".join([*filter(None, lines), f"`up` took {format_duration(self._up_s)}"])
@@ -84,7 +86,7 @@ class WholeDownAndUp(ApplicationChange):
             if self._holders:
                 disks = self._system.disks
                 left = find_left_behind(self._services, disks, self._holders, self._in_layers)
-                if diagnosis := diagnose(left, self._copy.model.get("volumes") or ()):
+                if diagnosis := diagnose(left, self._host.edits):
                     return diagnosis
         with_data = (one for one in self._stops if service_of(one.node) in self._holders)
         return next(filter(None, map(Stop.diagnose, with_data)), None)

@@ -171,6 +171,6 @@ def explain_leftovers(service: str, files: Sequence[str]) -> Diagnosis:
     return Diagnosis(
         f"{service} does not start with {leftover}, which a kill gives it no time to remove. "
         "It worked in a new container, without that.",
-        "remove the file before each start, as in `sh -c 'rm -f FILE; exec PROGRAM'`, "
-        "or keep it in a `tmpfs`.",
+        "if that file holds no data, remove it before each start, as in "
+        "`sh -c 'rm -f FILE; exec PROGRAM'`. Or move it to a new folder, and make that a `tmpfs`.",
     )

@@ -125,6 +125,7 @@ class CopyMachine(Machine):
         if sentence not in self._host.other_gaps:
             announce(sentence)
         self._add_gap(sentence)
+        self._host.edits.note()
         compose = ComposeCommands(self._system, self._copy, with_jobs=True)
         compose.create()
         self._error = compose.up()

@@ -151,7 +151,10 @@ class ServiceUpdate(ApplicationChange):
                 self._note_silent_callers()
         else:
             move = f"{self._service} kept its address, which is fixed or that of another service"
-        return "; ".join(filter(None, [*(stop.describe() for stop in self._stops), move]))
+        lines = [stop.describe() for stop in self._stops]
+        if any(lines):
+            self._host.edits.note()
+        return "; ".join(filter(None, [*lines, move]))
 
     def explain_doubt(self) -> str:
         """See ApplicationChange."""

@@ -1,0 +1,54 @@
+"""Remember that a test has advised a change, so that its run says how to keep the data."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from functools import cached_property
+
+from straybit.chaos.history.advice import RemedyLine
+from straybit.chaos.history.survey import StoreSurvey
+from straybit.journal.unsaved import UnsavedData
+from straybit.report.suite.saving_steps import TITLE, describe_steps
+from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.evidence.original_data import OriginalData, ServiceFolder
+from straybit.targets.compose.evidence.original_reader import read_original
+from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
+
+
+class AdvisedEdits:
+    """Those for one application. Even a change of its code replaces containers."""
+
+    def __init__(self, application: ContainerGroup) -> None:
+        self._application = application
+        self._folders: dict[ServiceFolder, None] = {}
+        self._surveys: dict[str, StoreSurvey] = {}
+        self.has_any = False
+
+    @cached_property
+    def original(self) -> OriginalData:
+        """The user's own containers, as they were when advice first needed them."""
+        return read_original(self._application)
+
+    def note(self) -> None:
+        """Count a change that a test advises although it may pass."""
+        self.has_any = True
+
+    def suggest_volumes(
+        self, folders: Sequence[ServiceFolder], *, hosts: Collection[str] = ()
+    ) -> str:
+        """Return the remedy of `volume_remedy.py`, and include its folders in the steps."""
+        self.note()
+        self._folders |= dict.fromkeys(folders)
+        return suggest_volumes(folders, self.original, hosts=hosts)
+
+    def find_unsaved(self) -> UnsavedData:
+        """Return what the changes would lose."""
+        return self.original.find_unsaved(self._folders, self._surveys.values())
+
+    def with_steps(self, advice: Iterable[str], surveys: Iterable[StoreSurvey]) -> list[str]:
+        """Return the advice for a failure, and after any remedy, the steps that keep the data."""
+        self._surveys |= {survey.name: survey for survey in surveys}
+        lines = list(advice)
+        has_remedy = any(isinstance(line, RemedyLine) for line in lines)
+        steps = describe_steps(self.find_unsaved()) if has_remedy else []
+        return [*lines, f"{TITLE}:", *steps] if steps else lines

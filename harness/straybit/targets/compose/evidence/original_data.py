@@ -1,0 +1,130 @@
+"""Where the user's own containers keep their data, which advice must not lose. No I/O.
+
+The names of anonymous volumes and of hosts are not the same in a copy, so advice needs these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.survey import StoreSurvey
+from straybit.journal.unsaved import UnsavedData, UnsavedPath
+from straybit.stores.facts import KnownStore
+from straybit.stores.weaknesses import is_met
+from straybit.targets.compose.disks.volumes import point_around
+
+_TEMPORARY_ENDINGS = ("-wal", "-shm", "-journal", ".pid", ".lock", ".sock")
+"""Those of the files that a server removes when it stops."""
+
+
+class ServiceFolder(NamedTuple):
+    """A folder in the containers of a service."""
+
+    service: str
+    path: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class OriginalContainer:
+    """`name` is the engine's. `written` has the paths with all that is outside its `mounts`."""
+
+    service: str
+    name: str
+    image: str = ""
+    host_name: str = ""
+    keeps_host_name: bool = True
+    """Whether a new container would get the same."""
+    store: KnownStore | None = None
+    written: Sequence[str] = ()
+    mounts: Collection[str] = ()
+    anonymous: Mapping[str, str] = field(default_factory=dict)
+    """The name of the anonymous volume at each of some mount points."""
+    in_memory: Collection[str] = ()
+    """The mount points of each tmpfs, if it runs."""
+
+    def list_unsaved(self, folders: Iterable[str]) -> Iterator[UnsavedPath]:
+        """Yield what it has written. Each of the `folders` counts as a whole, even in a tmpfs."""
+        paths = list(self.written)
+        for folder in folders:
+            point = point_around(folder, self.mounts)
+            if point in self.in_memory:
+                yield UnsavedPath(
+                    service=self.service, container=self.name, path=point, tar_image=self.image
+                )
+            elif self._has_written_in(folder) and not self._has_mount_in(folder):
+                paths.append(folder)
+        for path in paths:
+            may_vanish = path.endswith(_TEMPORARY_ENDINGS)
+            yield UnsavedPath(
+                service=self.service, container=self.name, path=path, may_vanish=may_vanish
+            )
+
+    def _has_written_in(self, folder: str) -> bool:
+        return folder != "/" and any(_is_in(path, folder) for path in self.written)
+
+    def _has_mount_in(self, folder: str) -> bool:
+        return any(_is_in(point, folder) for point in self.mounts)
+
+
+def _is_in(path: str, folder: str) -> bool:
+    return PurePosixPath(path).is_relative_to(folder)
+
+
+@dataclass(frozen=True, kw_only=True)
+class OriginalData:
+    """The `containers` of the user, of which there may be none."""
+
+    containers: Sequence[OriginalContainer] = ()
+    volume_names: Collection[str] = ()
+    """The names in the compose file, and those that the project's other volumes had there."""
+    with_profile: tuple[str, ...] = ()
+    compose_options: tuple[str, ...] = ()
+    why_unread: str = ""
+
+    def containers_of(self, service: str) -> list[OriginalContainer]:
+        """Return the replicas of a service."""
+        return [one for one in self.containers if one.service == service]
+
+    def find_unsaved(
+        self, folders: Collection[ServiceFolder] = (), surveys: Iterable[StoreSurvey] = ()
+    ) -> UnsavedData:
+        """Return what new containers would lose. The `folders` are to get a volume."""
+        paths: list[UnsavedPath] = []
+        for one in self.containers:
+            paths += one.list_unsaved(path for service, path in folders if service == one.service)
+        precautions = [*self._pin_host_names(), *self._save_memory(surveys)]
+        if any(one.tar_image for one in paths):
+            precautions.append("Let nothing write to a tmpfs while it is saved.")
+        if self.why_unread:
+            precautions.append(
+                "Save what your containers keep outside volumes, since a new container loses it. "
+                f"straybit could not list that: {self.why_unread}"
+            )
+        return UnsavedData(
+            paths=tuple(dict.fromkeys(paths)),
+            precautions=tuple(dict.fromkeys(precautions)),
+            with_profile=self.with_profile,
+            compose_options=self.compose_options,
+        )
+
+    def _pin_host_names(self) -> Iterator[str]:
+        for one in self.containers:
+            if one.store and one.store.names_data_after_host and not one.keeps_host_name:
+                yield (
+                    f'Give {one.service} `hostname: "{one.host_name}"`, its present name. '
+                    f"With any other, {one.store.name} does not find its data."
+                )
+
+    def _save_memory(self, surveys: Iterable[StoreSurvey]) -> Iterator[str]:
+        for name, node in (entry for survey in surveys for entry in survey.nodes.items()):
+            for one in self.containers_of(service_of(name))[:1]:
+                for weakness in one.store.weaknesses if one.store else ():
+                    if weakness.is_in_memory and is_met(weakness, node.settings):
+                        yield (
+                            f"{one.service} keeps its data only in memory, so any stop empties "
+                            f"it. Unless it is a cache, {weakness.remedy}"
+                        )

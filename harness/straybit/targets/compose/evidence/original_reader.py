@@ -1,0 +1,163 @@
+"""Ask the engine what the user's own containers keep where. Nothing here changes them."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+from collections.abc import Collection, Iterator
+from functools import partial
+from itertools import pairwise
+from pathlib import Path, PurePosixPath
+
+from docker import APIClient
+
+from straybit.backends import BackendError
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.stores.facts import KnownStore
+from straybit.targets.compose.containers.application import (
+    CONFIG_FILES,
+    ENV_FILES,
+    WORKING_DIR,
+    Application,
+)
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.containers.programs import command_lines, guess_store
+from straybit.targets.compose.description.files import files_read
+from straybit.targets.compose.description.links import Model
+from straybit.targets.compose.disks.layer import read_layer
+from straybit.targets.compose.disks.volumes import point_around
+from straybit.targets.compose.evidence.layer_paths import choose_paths
+from straybit.targets.compose.evidence.original_data import OriginalContainer, OriginalData
+
+_ENGINE_MOUNTS = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
+"""Every container has these, although the engine does not list them."""
+_FOLDER_BIT = 1 << 31
+"""In the mode of a file, as Go and so the engine report it."""
+
+
+def read_original(application: ContainerGroup) -> OriginalData:
+    """Describe an application, or the one of which it is a copy."""
+    if not isinstance(application, Application):  # `up` does not replace these
+        return OriginalData()
+    if isinstance(application, ApplicationCopy):
+        application = application.original
+    declared = set(application.model.get("volumes") or ())
+    services = {name: one or {} for name, one in application.model["services"].items()}
+    try:
+        containers = {
+            name: details
+            for name, summary in application.by_name().items()
+            if service_of(name) in services and (details := application.inspect(summary.id))
+        }
+        running = {service_of(name) for name, one in containers.items() if one.state.running}
+        return OriginalData(
+            containers=[_describe(application, *entry) for entry in containers.items()],
+            volume_names=declared.union(_list_volumes(application)),
+            with_profile=tuple(name for name in sorted(running) if services[name].get("profiles")),
+            compose_options=tuple(_list_options(application, containers.values())),
+        )
+    except BackendError as error:  # advice must not change a verdict
+        return OriginalData(volume_names=declared, why_unread=str(error))
+
+
+def _describe(application: Application, name: str, details: ContainerDetails) -> OriginalContainer:
+    engine, config = application.engine, details.config
+    settings = application.model["services"].get(service_of(name)) or {}
+    store = guess_store(details, command_lines(engine, details) if details.state.running else ())
+
+    points = {mount.destination.rstrip("/"): mount for mount in details.mounts}
+    in_memory = {point.rstrip("/") for point in details.host_config.tmpfs}
+    in_memory.update(point for point, mount in points.items() if application.is_in_memory(mount))
+    mounts = {*points, *in_memory, *_ENGINE_MOUNTS, *_list_configs(settings)}
+
+    written = choose_paths(
+        read_layer(engine, details.id, skip=()),
+        mounts=mounts,
+        code_folder=config.working_dir,
+        is_folder=partial(_is_folder, engine, details.id),
+    )
+    late_folder = _find_late_folder(store, details)
+    if late_folder not in ("", "/") and not point_around(late_folder, mounts):
+        written.append(late_folder)
+
+    is_generated = details.id.startswith(config.hostname)
+    next_host_name = settings.get("hostname") or ("" if is_generated else config.hostname)
+    return OriginalContainer(
+        service=service_of(name),
+        name=details.name,
+        image=config.image,
+        host_name=config.hostname,
+        keeps_host_name=next_host_name == config.hostname,
+        store=store,
+        written=written,
+        mounts=mounts,
+        anonymous={
+            point: mount.name
+            for point, mount in points.items()
+            if ANONYMOUS_NAME.fullmatch(mount.name)
+        },
+        in_memory=in_memory if details.state.running else (),
+    )
+
+
+def _list_configs(settings: Model) -> Iterator[str]:
+    """Compose writes some into each new container. The old ones must not replace those."""
+    for kind, folder in (("configs", "/"), ("secrets", "/run/secrets")):
+        for reference in settings.get(kind) or ():
+            yield str(PurePosixPath(folder, reference.get("target") or reference["source"]))
+
+
+def _find_late_folder(store: KnownStore | None, details: ContainerDetails) -> str:
+    """Return the folder of a store that may have no file there until it stops."""
+    if store is None or not store.saves_in_working_folder:
+        return ""
+    words = " ".join(details.config.command).split()
+    chosen = dict(pairwise(words)).get(store.folder_setting, "")
+    return str(PurePosixPath("/", details.config.working_dir, chosen))
+
+
+def _is_folder(engine: Engine, container_id: str, path: str) -> bool:
+    def ask(api: APIClient) -> str:
+        url = f"{api.base_url}/v{api.api_version}/containers/{container_id}/archive"
+        response = api.head(url, params={"path": path}, timeout=api.timeout)
+        return response.headers.get("X-Docker-Container-Path-Stat", "")
+
+    status = engine.ask(ask, f"{path} cannot be read")
+    return bool(status and json.loads(base64.b64decode(status))["mode"] & _FOLDER_BIT)
+
+
+def _list_volumes(application: Application) -> list[str]:
+    """A volume that the compose file no longer has may still hold other data."""
+    reply = application.engine.ask(lambda api: api.volumes(), "volumes cannot be listed")
+    names = (volume["Name"] for volume in reply["Volumes"] or ())
+    prefix = f"{application.project}_"
+    return [name.removeprefix(prefix) for name in names if name.startswith(prefix)]
+
+
+def _list_options(
+    application: Application, containers: Collection[ContainerDetails]
+) -> Iterator[str]:
+    """Yield the options with which these were created, unless they are compose's defaults."""
+    if not containers:
+        return
+    all_labels = (one.config.labels for one in containers)
+    labels = max(all_labels, key=lambda labels: labels[CONFIG_FILES].count(","))
+    files = _existing(labels[CONFIG_FILES]) or application.files
+    folder = Path(labels[WORKING_DIR]).resolve()
+    if application.project != folder.name:
+        yield from ("-p", application.project)
+    if files and folder != files[0].parent:
+        yield from ("--project-directory", os.path.relpath(folder))
+    for file in () if files == files_read([]) else files:
+        yield from ("-f", os.path.relpath(file))
+    for file in _existing(labels.get(ENV_FILES, "")):
+        yield from ("--env-file", os.path.relpath(file))
+
+
+def _existing(label: str) -> list[Path]:
+    return [path.resolve() for path in map(Path, label.split(",")) if path.is_file()]

@@ -1,0 +1,138 @@
+"""The remedy for data that a new container does not get. This module does no I/O.
+
+It moves nothing if it can: an anonymous volume gets a name, and a host keeps its present one.
+Files that are in no volume are moved by the steps of `saving_steps.py`.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import re
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from straybit.targets.compose.disks.data_folders import ROOT
+from straybit.targets.compose.disks.volumes import point_around
+from straybit.targets.compose.evidence.original_data import (
+    OriginalContainer,
+    OriginalData,
+    ServiceFolder,
+)
+
+_NO_CONTAINERS = OriginalData()
+
+SuggestVolumes = Callable[[Sequence[ServiceFolder]], str]
+"""`suggest_volumes` for one application."""
+
+
+@dataclass(frozen=True)
+class _Volume:
+    """One to mount at a `point`. `existing` names the anonymous volume that is there now."""
+
+    service: str
+    point: str
+    name: str
+    existing: str
+
+
+def suggest_volumes(
+    folders: Sequence[ServiceFolder],
+    original: OriginalData = _NO_CONTAINERS,
+    *,
+    hosts: Collection[str] = (),
+) -> str:
+    """Return the lines that give each folder a volume, and each of the `hosts` a lasting name."""
+    volumes = _plan([one for one in folders if one.path != ROOT], original)
+    services = list(dict.fromkeys([*(one.service for one in volumes), *hosts]))
+    lines = []
+    if services:
+        additions = _list_additions(services, volumes, hosts, original)
+        lines += ["add these lines to the compose file:", *(f"    {line}" for line in additions)]
+    for service in services:
+        own = [one for one in volumes if one.service == service]
+        lines += _list_caveats(own, original.containers_of(service), is_host=service in hosts)
+    for service in dict.fromkeys(one.service for one in folders if one.path == ROOT):
+        lines.append(_explain_root(service, original))
+    return "\n".join(lines)
+
+
+def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[_Volume]:
+    """A name has the whole path, so that the remedies of two failures do not share it."""
+    volumes: dict[tuple[str, str], _Volume] = {}
+    for service, folder in folders:
+        point, existing = folder, ""
+        for first in original.containers_of(service)[:1]:
+            around = point_around(folder, first.mounts)
+            if around in first.anonymous or around in first.in_memory:
+                point, existing = around, first.anonymous.get(around, "")
+        stem = re.sub("[^A-Za-z0-9]+", "-", f"{service}-{point}").strip("-")
+        name = _free_name(stem, {*original.volume_names, *(one.name for one in volumes.values())})
+        volumes.setdefault((service, point), _Volume(service, point, name, existing))
+    return list(volumes.values())
+
+
+def _free_name(stem: str, taken: Collection[str]) -> str:
+    numbered = (f"{stem}-{number}" for number in itertools.count(2))
+    return next(name for name in itertools.chain([stem], numbered) if name not in taken)
+
+
+def _list_additions(
+    services: Sequence[str],
+    volumes: Sequence[_Volume],
+    hosts: Collection[str],
+    original: OriginalData,
+) -> Iterator[str]:
+    yield "services:"
+    for service in services:
+        yield f"  {service}:"
+        if service in hosts:
+            present = (one.host_name for one in original.containers_of(service))
+            yield f"    hostname: {_as_yaml(next(present, service))}"
+        if mounts := [f"{one.name}:{one.point}" for one in volumes if one.service == service]:
+            yield f"    volumes: {_as_yaml(mounts)}"
+    if volumes:
+        yield "volumes:"
+    for one in volumes:
+        settings = f" {{external: true, name: {_as_yaml(one.existing)}}}" if one.existing else ""
+        yield f"  {one.name}:{settings}"
+
+
+def _list_caveats(
+    volumes: Sequence[_Volume], replicas: Sequence[OriginalContainer], *, is_host: bool
+) -> Iterator[str]:
+    if not replicas:
+        return
+    first, *others = replicas
+    for one in volumes:
+        if one.existing:
+            yield (
+                f"{one.name} is the volume that {one.service} has now, so no data moves. "
+                f"Remove any other entry for {one.point}."
+            )
+        elif one.point in first.in_memory:
+            yield f"Remove the tmpfs of {one.service} at {one.point}."
+    if others:
+        yield (
+            f"The replicas of {first.service} would share these. Unless they only hold files with "
+            "unique names, give each replica a service and volumes of its own, and its present "
+            "name as `container_name`."
+        )
+    for other in others:
+        if is_host:
+            yield f"The host name of {other.name} is {other.host_name}."
+        for point in (one.point for one in volumes if one.point in other.anonymous):
+            yield f"{other.name} needs its own volume for {point}: {other.anonymous[point]}."
+
+
+def _explain_root(service: str, original: OriginalData) -> str:
+    stores = (one.store for one in original.containers_of(service) if one.store)
+    setting = next((f"`{one.folder_setting}`" for one in stores if one.folder_setting), "")
+    return (
+        f"{service} needs a named volume, and / can have none. Back its data up, "
+        f"set {setting or 'the data folder'} to the volume's mount point, and restore it there."
+    )
+
+
+def _as_yaml(value: str | Sequence[str]) -> str:
+    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
