@@ -183,6 +183,7 @@ def describe_host(test: ClusterTest, host: Backend) -> None:
         test.about["backend"] = host.name
         test.untested = host.untested
         test.find_gaps = host.describe_gaps
+        test.host = host
     if isinstance(host, ProcessHost):
         test.folder = host.home
 

@@ -12,7 +12,6 @@ import msgspec
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.history.own_data import Place
-from straybit.targets.compose.evidence.own_data_advice import suggest_move, suggest_volumes
 
 FORMAT = 1
 MAX_OTHER_FOLDERS = 3
@@ -37,6 +36,11 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
         """Whether it is still there after `down` and `up`."""
         return self.place is Place.MOUNT
 
+    @property
+    def folder(self) -> str:
+        """Where a volume would keep it."""
+        return dirname(self.path) if self.kind == "sqlite" else self.point or self.path
+
     def __str__(self) -> str:
         what = {
             "store": f"its store in {self.path}",
@@ -44,18 +48,6 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
             "folder": f"{count_of(self.files, 'file')} in {self.path}",
         }[self.kind]
         return f"{self.service} keeps {what} ({format_size(self.size)})"
-
-    def describe_risk(self) -> str:
-        """Return why a new container loses it, with the line that prevents that."""
-        if self.kind == "store":
-            folder = self.point or self.path
-            move = "That starts it empty, so take a backup first, and restore it afterwards"
-        else:
-            is_database = self.kind == "sqlite"
-            folder = dirname(self.path) if is_database else self.path
-            move = suggest_move(self.service, folder, place=self.place, is_database=is_database)
-        remedy = suggest_volumes(self.service, [folder])
-        return f"{self}, which is {self.place}. Add `{remedy}`. {move}"
 
 
 def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:

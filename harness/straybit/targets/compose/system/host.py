@@ -20,6 +20,7 @@ from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
+from straybit.journal.unsaved import UnsavedData
 from straybit.quoting.complaints import names_a_check
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
@@ -28,6 +29,7 @@ from straybit.targets.compose.attach.trial_links import ComposeLinks
 from straybit.targets.compose.callers.watch import CallerWatch
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
+from straybit.targets.compose.evidence.advised_edits import AdvisedEdits
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
 from straybit.targets.compose.evidence.recent_logs import quote_logs
 from straybit.targets.compose.evidence.tracing import LinkTracer
@@ -72,8 +74,9 @@ class ComposeHost(TargetHost):
         self.driven: list[DrivenStore] = []
         """The `stores` of x-straybit."""
         self.own_data = ApplicationData(services, self.links, self.callers, self.driven)
+        self.edits = AdvisedEdits(services.application)
         self.writes = ApplicationWrites(
-            services, IdTracker(services, self.links, self.own_data, self.driven)
+            services, IdTracker(services, self.links, self.own_data, self.driven), self.edits
         )
         self.untested: dict[str, str] = {}
         """The services that no fault may hit, each with the blank in its description."""
@@ -163,6 +166,13 @@ class ComposeHost(TargetHost):
         lines += [line for store in self.driven for line in store.describe_gaps()]
         of_copy = services.copy.find_gaps() if services.copy else ()
         return [*self.writes.describe_gaps(), *of_copy, *lines]
+
+    def find_unsaved(self, *, has_failed: bool) -> UnsavedData | None:
+        """See TargetHost."""
+        copy = self.services.copy
+        if not (has_failed or self.edits.has_any or (copy and copy.risks)):
+            return None
+        return self.edits.find_unsaved()
 
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""

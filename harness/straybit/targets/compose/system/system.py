@@ -285,8 +285,9 @@ class ComposeSystem(InstrumentedSystem):
             groups=services.description.groups,
             upstreams=self.backend.s3_endpoints.upstreams,
             of_writes=of_writes,
+            suggest_volumes=self.backend.edits.suggest_volumes,
         )
-        return [*filter(None, [error]), *lines]
+        return [*filter(None, [error]), *self.backend.edits.with_steps(lines, history.surveys)]
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem. Any service that talks to others may verify a checksum."""
