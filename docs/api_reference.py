@@ -10,7 +10,7 @@ SECTIONS = {
     "Trials": "Trial Step Storm StormTrial TrialFailed CommandError InvalidTrial",
     "Faults on links": "BitFlip FaultyBalancer Isolate Split OneWayCut PacketLoss Toxic Flip",
     "Faults of hosts": "Kill Pause Restart BitRot PowerLoss EmptyDisk FullDisk SlowDisk WrongClock",
-    "Maintenance": "RollingRestart DownAndUp Reboot Update Disaster Join Retire",
+    "Maintenance": "RollingRestart DownAndUp Reboot OrderlyReboot Update Disaster Join Retire",
     "Targets": "Compose target.Target target.Host target.System target.Answer",
     "Scenarios and campaigns": "scenario Run stepped",
     "Testing wires and targets": "testing.check_wire testing.read_messages testing.check_target",

@@ -22,7 +22,7 @@ TABLE = re.compile(r"(?<=<!-- products -->\n).*(?=<!-- /products -->)", re.DOTAL
 
 SUITES = {"drafted": "as drafted", "writes": "with writes"}
 FAULTS = {
-    "a reboot": ("test_a_reboot",),
+    "a reboot": ("test_a_reboot", "test_all_comes_back"),
     "`down` and `up`": ("test_the_application_survives_down",),
     "a store is killed or restarted": (
         "test_a_killed_node",

@@ -19,7 +19,7 @@ from straybit.exports import MODULE_OF
 if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
     from straybit.chaos.errors import CommandError, InvalidTrial, TrialFailed
-    from straybit.chaos.faults.application import Reboot, Update
+    from straybit.chaos.faults.application import OrderlyReboot, Reboot, Update
     from straybit.chaos.faults.disaster import Disaster
     from straybit.chaos.faults.down_and_up import DownAndUp
     from straybit.chaos.faults.empty_disk import EmptyDisk
@@ -75,6 +75,7 @@ __all__ = [
     "Join",
     "Kill",
     "OneWayCut",
+    "OrderlyReboot",
     "Outcome",
     "PacketLoss",
     "Partition",

@@ -11,6 +11,7 @@ MODULE_OF = {
     "CommandError": "straybit.chaos.errors",
     "Disaster": "straybit.chaos.faults.disaster",
     "DownAndUp": "straybit.chaos.faults.down_and_up",
+    "OrderlyReboot": "straybit.chaos.faults.application",
     "Reboot": "straybit.chaos.faults.application",
     "Update": "straybit.chaos.faults.application",
     "EmptyDisk": "straybit.chaos.faults.empty_disk",

@@ -25,6 +25,6 @@ def test_gitea_keeps_commits_with_core_fsync(project):  # noqa: F811 - the same 
     project.init()
     with project.description.open("a") as description:
         description.write(GITEA)
-    output, verdicts = run_suite(project, project.folder / "report", "-k", "reboot")
+    output, verdicts = run_suite(project, project.folder / "report", "-k", "a_reboot")
     (verdict,) = verdicts.values()
     assert verdict.startswith("passed"), output

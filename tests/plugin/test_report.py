@@ -213,8 +213,8 @@ def test_a_worker_that_crashes_before_any_report_is_reported(run, out):
     ids=["not collected", "all skipped", "failed by another plugin"],
 )
 def test_a_run_without_a_failed_test_may_still_not_pass(run, out, source):
-    """Its report has no verdict."""
-    run(source)
+    """Its report has no verdict, and pytest's exit code is not 0."""
+    assert run(source).ret != 0
     assert json.loads((out / "result.json").read_text())["verdict"] == "no-verdict"
 
 

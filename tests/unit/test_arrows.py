@@ -85,7 +85,7 @@ LAYERS = (
     ("chaos.history", "journal", "old_files"),
     ("chaos.workload", "chaos.checkers.confirmation", "chaos.checkers.readings"),
     ("backends",),
-    ("chaos.checkers", "chaos.instruments"),
+    ("chaos.checkers", "chaos.gaps", "chaos.instruments"),
     (
         "chaos.workload.once",
         "chaos.workload.mixed",

@@ -7,6 +7,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Protocol
 
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.gaps import Defect, Gap
 from straybit.chaos.history.problems import Problem, reported
 from straybit.chaos.history.records import STEADY_PROBE, SentOn, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
@@ -71,6 +72,8 @@ class InstrumentedSystem(System):
     """Whether the fixture `straybit_steady` has replaced all probes."""
     checksum = DEFAULT_CHECKSUM
     """What the trial's uploads carry."""
+    accepted_gaps: Collection[str] = ()
+    """The names of the gaps without which a test may pass."""
     tainted_baseline = ""
     """The damage from an earlier test or run that has become part of the baseline."""
     changes_uploads = False
@@ -149,6 +152,14 @@ class InstrumentedSystem(System):
 
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
         """Return lines on whether the software documents this harm, and what prevents it."""
+        return ()
+
+    def find_defects(self) -> Sequence[Defect]:
+        """Return what the system has done wrong outside the trials, the worst first."""
+        return ()
+
+    def find_gaps(self) -> Sequence[Gap]:
+        """Return what no trial on this system can look at."""
         return ()
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:

@@ -89,8 +89,8 @@ class Machine(ApplicationChange):
 
     disks: NodeDisks
     holders: Sequence[str]
-    has_policies: bool = True
-    """Whether the engine starts any service. If not, `up` does."""
+    comes_back: bool = True
+    """Whether anything starts a service after a reboot. If not, straybit runs `up`."""
 
 
 class MemberChange(Protocol):
@@ -157,6 +157,10 @@ class Maintenance:
 
     def reboot(self, fault: str, *, stores_late_s: float) -> Machine:
         """Return a reboot of the whole application."""
+        raise _needs_containers(fault)
+
+    def orderly_reboot(self, fault: str, *, stores_late_s: float) -> Machine:
+        """Return a shutdown and a start of the whole application."""
         raise _needs_containers(fault)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> Arrival:

@@ -19,7 +19,7 @@ from straybit.backends.threads import DeferredSignals
 from straybit.disk import DiskFull, replace_file
 from straybit.journal.head import describe_run
 from straybit.journal.records import PytestResult, RunStarted, Suite
-from straybit.journal.suite import ERROR, FAILED, RERUN
+from straybit.journal.suite import ERROR, FAILED, RERUN, SKIPPED
 from straybit.pytest_plugin.commands import repeat_command
 from straybit.pytest_plugin.progress import PROGRESS
 from straybit.pytest_plugin.reports import (
@@ -176,6 +176,7 @@ class SuiteRecorder:
             for reports in self._repeated.values():
                 self._record(reports, is_finished=False)
             self._write_report(self._why_stopped(interrupt) or self._forbid_untested())
+            self._require_some_test()
             delete_spools(report_folder(self._config))
             try:
                 self._write_replay_file()
@@ -204,6 +205,13 @@ class SuiteRecorder:
         reason = f"--straybit-forbid-skip fails it without {', '.join(self._untested)}"
         self._last_lines.append(f"this run is incomplete: {reason}")
         return reason
+
+    def _require_some_test(self) -> None:
+        """Fail a run in which every test that uses straybit was skipped. Its report says why."""
+        statuses = {test.status for test in self._journal.tests if test.uses_straybit}
+        if statuses == {SKIPPED} and self._session.exitstatus == pytest.ExitCode.OK:
+            self._session.exitstatus = pytest.ExitCode.TESTS_FAILED
+            self._last_lines.insert(0, "no verdict: every test that uses straybit was skipped")
 
     def _write_report(self, why_stopped: str) -> None:
         try:

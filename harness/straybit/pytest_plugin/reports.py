@@ -127,7 +127,7 @@ USES_STRAYBIT = "straybit_used"
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Fail a test if a trial saw harm that the test did not explicitly expect."""
+    """Fail a test if a trial saw harm that the test did not expect, or evidence is missing."""
     trials = item.stash.get(CLUSTER_TEST, ClusterTest({})).trials
     if trials is None:
         return (yield)
@@ -140,6 +140,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
         _reconsider(error, trials)
         raise
     else:
+        trials.require_evidence()
         return result
     finally:
         trials.unnamed = None  # trials in a teardown run after this check
@@ -157,6 +158,7 @@ def _reconsider(error: BaseException, trials: Trials) -> None:
         return
     failure = trials.first_unaccepted(error)
     if failure is None:
+        trials.require_evidence()
         reason = next(line for line in str(error).splitlines() if line != error.outcome_line)
         pytest.xfail(f"an accepted risk: {gate.quote(reason)}")
     elif failure is not error:

@@ -47,4 +47,4 @@ def test_only_the_store_that_may_be_a_queue_is_red(project):
 
     project.edit("# cache: true", "cache: true")
     output, verdicts = run_suite(project, report, "-k", "in_queue and killed_node or reboot")
-    assert [verdict.split()[0] for verdict in verdicts.values()] == ["passed"] * 2, output
+    assert [verdict.split()[0] for verdict in verdicts.values()] == ["passed"] * 3, output

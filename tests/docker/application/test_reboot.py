@@ -14,7 +14,7 @@ from small_applications import (
     python,
 )
 
-from straybit import Reboot
+from straybit import OrderlyReboot, Reboot, TrialFailed
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -43,6 +43,7 @@ def test_a_good_application_comes_back(start, project):
     assert trial.record.longest_outage_s < 4
     assert cluster.exec("db", "redis-cli get jobs").strip() == "1"
     assert "console did not come back" in gaps_of(cluster)
+    passes(cluster, OrderlyReboot())
     passes(cluster, Reboot(stores_late_s=0))
 
 
@@ -62,13 +63,23 @@ def test_a_service_without_a_policy_stays_down(start):
 
 
 def test_without_any_policy_compose_starts_them(start):
-    """The order is then that of `depends_on`."""
+    """The order is then that of `depends_on`. The trial judges the data, and its test fails."""
     services = {"db": HEALTHY_REDIS, "web": python(NEEDS_DB, **AFTER_DB)}
     cluster = start(services, DESCRIPTION, volumes=["data"])
     history = passes(cluster, Reboot()).history
     assert not history.exits
     assert [period.description for period in history.periods] == ["a power failure and `up`"]
-    assert "nothing would come back by itself" in gaps_of(cluster)
+    with pytest.raises(TrialFailed, match="nothing came back by itself"):
+        cluster._trials.require_evidence()
+
+
+def test_on_failure_leaves_a_store_down_after_an_orderly_reboot(start):
+    """Redis exits with 0. The web server dies of the signal, so the same policy starts it."""
+    policy = {"restart": "on-failure"}
+    services = {"db": HEALTHY_REDIS | policy, "web": python(READER, **AFTER_DB, **policy)}
+    cluster = start(services, DESCRIPTION, volumes=["data"], budget_s=4)
+    assert "db has `restart: on-failure`, and exited with 0" in failure_of(cluster, OrderlyReboot())
+    assert cluster.exec("web", "echo running") == "running\n"
 
 
 STAYS_BROKEN = f"""

@@ -18,6 +18,7 @@ def test_three_replicas(project):
     Its service `admin` is a caller, so the draft has the tests of a whole application.
     """
     draft_suite(project, "garage", is_running=False)
+    project.edit("copy: true", "copy: true\n  up_at_boot: true")
     text = project.compose_file.read_text()
     key, secret = (re.search(rf"&{name} (\w+)", text)[1] for name in ("key", "secret"))
     read = partial(read_objects, port=80, key=key, secret=secret, region="garage")

@@ -60,8 +60,8 @@ def test_a_kill_empties_an_unlogged_table(project):
     assert "compared a sample of 5,150 rows and counted 20,150 rows" in output
 
 
-def test_a_login_with_few_rights_gets_a_verdict(project):
-    """The run names the table that it may not read."""
+def test_a_table_that_may_not_be_read_is_a_gap(project):
+    """The run names it, and passes only once the description accepts that."""
     run = start(project)
     run(f"""
         CREATE USER guest PASSWORD '{PASSWORD}';
@@ -69,6 +69,10 @@ def test_a_login_with_few_rights_gets_a_verdict(project):
     """)
     project.edit('user: "$$POSTGRES_USER"', "user: guest")
 
+    line = "accept_gaps: [data:db:shop.public.orders]"
+    assert f"`{line}`" in expect_verdicts(project, {KILL: "error"})
+
+    project.edit("copy: true", f"copy: true\n  {line}")
     output = expect_verdicts(project, {KILL: "passed"})
     assert "compared 50 rows" in output
     assert "could not check your table shop.public.orders in " in output

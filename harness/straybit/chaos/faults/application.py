@@ -24,17 +24,38 @@ class Reboot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     All services stop at once, and their volumes lose what was not synced.
     Then only those with a `restart` policy start, without regard for `depends_on`.
     The stores start `stores_late_s` seconds after the others, which counts as no outage.
-    If no service has a policy, `docker compose up` starts them.
+    If no service has a policy, the test fails, and judges the data after `docker compose up`.
     """
 
     stores_late_s: float = STORES_LATE_S
 
     def bind(self, site: Site) -> list[Fault]:
         """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
-        late_s = self.stores_late_s
-        if not (isinstance(late_s, int | float) and 0 <= late_s <= MAX_LATE_S):
-            raise FlipIdError(f"{self} takes 0 to {MAX_LATE_S:g} seconds, and hits all services")
-        return [_Rebooted(self, site.maintenance.reboot(repr(self), stores_late_s=late_s))]
+        _require_delay(self, self.stores_late_s)
+        machine = site.maintenance.reboot(repr(self), stores_late_s=self.stores_late_s)
+        return [_Rebooted(self, machine)]
+
+
+class OrderlyReboot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
+    """A shutdown of the whole machine, at the end of the trial's block. It needs a copy.
+
+    All services get their `stop_signal` at once, and their disks lose nothing.
+    They start as after a `Reboot`, except that `on-failure` leaves one down that exited with 0.
+    """
+
+    stores_late_s: float = 0.0
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        _require_delay(self, self.stores_late_s)
+        machine = site.maintenance.orderly_reboot(repr(self), stores_late_s=self.stores_late_s)
+        description = "an orderly reboot" if machine.comes_back else "a shutdown and `up`"
+        return [ApplicationOutage(self, machine, description, is_race=True)]
+
+
+def _require_delay(fault: Reboot | OrderlyReboot, late_s: object) -> None:
+    if not (isinstance(late_s, int | float) and 0 <= late_s <= MAX_LATE_S):
+        raise FlipIdError(f"{fault} takes 0 to {MAX_LATE_S:g} seconds, and hits all services")
 
 
 class Update(msgspec.Struct, frozen=True, tag=True):
@@ -120,7 +141,7 @@ class _Rebooted(ApplicationOutage):
     is_slow_to_apply = True
 
     def __init__(self, value: Reboot, machine: Machine) -> None:
-        start = "a reboot" if machine.has_policies else "`up`"
+        start = "a reboot" if machine.comes_back else "`up`"
         super().__init__(value, machine, f"a power failure and {start}", is_race=True)
         self._cut = PowerCut(machine.disks, machine.holders)
 

@@ -14,6 +14,7 @@ from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.faults.flips import AT_WRITE, require_flips
 from straybit.chaos.faults.plan import BoundStep
+from straybit.chaos.gaps import DefectError, describe_defects, find_unread, require_no_gaps
 from straybit.chaos.history.records import CommandPeriod, TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.trial.acceptance import advise, is_accepted
@@ -137,6 +138,15 @@ class Trials(SharedState):
             raise next(iter(self.unnamed.values()))
         self.late_harm.check()
 
+    def require_evidence(self) -> None:
+        """Raise TrialFailed for a defect of the system, and InvalidTrial for a gap in the test."""
+        if not isinstance(self.system, InstrumentedSystem):
+            return
+        if defects := self.system.find_defects():
+            raise DefectError(defects)
+        unread = (gap for trial in self.made for gap in find_unread(trial.history))
+        require_no_gaps([*self.system.find_gaps(), *unread], self.system.accepted_gaps)
+
     @property
     def gives_advice(self) -> bool:
         """Whether this is a test of a user's system. The model's harm has known causes."""
@@ -151,7 +161,10 @@ class Trials(SharedState):
             if is_accepted(candidate, self.accepted):
                 continue
             needs_advice = self.gives_advice or self.accepted
-            if needs_advice and (lines := list(advise(candidate, self.system, self.accepted))):
+            lines = list(advise(candidate, self.system, self.accepted)) if needs_advice else []
+            if isinstance(self.system, InstrumentedSystem):
+                lines += describe_defects(self.system.find_defects())
+            if lines:
                 candidate.add_advice(*lines)
             return candidate
         return None

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError, TrialFailed
+from straybit.chaos.gaps import DefectError
 from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.chaos.trial.acceptance import history_behind, risks_behind
 from straybit.journal.records import Explanation, Finding
@@ -30,9 +31,10 @@ def explain_error(error: BaseException) -> str:
 
 def describe_finding(failure: TrialFailed) -> Finding:
     """Return what the short answer of a run says about a failure."""
+    risks = failure.risks if isinstance(failure, DefectError) else risks_behind(failure)
     return Finding(
         sentence=explain_error(failure).partition("\n")[0],
-        risks=tuple(map(str, risks_behind(failure))),
+        risks=tuple(map(str, risks)),
         explanations=_find_explanations(failure.advice_lines),
     )
 

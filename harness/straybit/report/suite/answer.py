@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.gaps import NO_START
 from straybit.journal.attempts import AttemptSummary
 from straybit.journal.records import Explanation, Finding, SuiteTest
 from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
@@ -22,6 +23,7 @@ MAX_GAPS = 6
 MAX_NAMED_TESTS = 3
 
 _WORST_FIRST = (
+    NO_START,
     Risk.LOST_OLD_DATA,
     Risk.WRONG_DATA,
     Risk.SPREAD,

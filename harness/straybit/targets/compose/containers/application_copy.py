@@ -11,6 +11,7 @@ import msgspec
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import ComposeCall
+from straybit.chaos.gaps import Gap
 from straybit.targets.compose.containers.application import PROJECT, Application
 from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
@@ -63,8 +64,12 @@ class ApplicationCopy(Application):
         """Whether it has any data of the original."""
         self.originals: Mapping[str, ContainerDetails] = {}
         """The running containers whose data it has."""
-        self.find_gaps: Callable[[], Sequence[str]] = list
-        """Returns a sentence for each thing that it lacks."""
+        self.describe_limits: Callable[[], Sequence[str]] = list
+        """Returns a sentence for each thing that it lacks, or cannot reach."""
+        self.gaps: Sequence[Gap] = ()
+        """The data and the services that it lacks."""
+        self.data_failures: Mapping[str, str] = {}
+        """The containers that only start without their data, each with how it has exited."""
         self.left_out: Mapping[str, str] = {}
         """The services that it lacks, each with the reason."""
         self.risks: Sequence[str] = ()

@@ -11,11 +11,13 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.guardian import Guardian
 from straybit.chaos.errors import TargetError
+from straybit.chaos.gaps import ALL_DATA, Gap, name_service_gap
 from straybit.targets.compose.copying.blocked import (
     MAX_NAMED,
     describe_outside_addresses,
     list_hosts,
 )
+from straybit.targets.compose.copying.data_failures import find_data_failures, has_exited
 from straybit.targets.compose.copying.filling import list_pid_files
 from straybit.targets.compose.copying.project import Concessions, CopyProject
 from straybit.targets.compose.copying.seed import Seed
@@ -24,6 +26,7 @@ from straybit.targets.compose.copying.ways_out import with_borrowers
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.private_disks import PrivateDisks
 from straybit.targets.compose.errors import StartError
+from straybit.targets.compose.evidence.start_advice import describe_failed_start
 from straybit.waiting import waiting_for
 
 IN_PLACE = (
@@ -76,9 +79,10 @@ class CopyStarter:
                 if isinstance(project.private_disks, PrivateDisks):
                     self._say_once(PRIVILEGES)
                 if self._try(project, description):
-                    project.application.find_gaps = partial(self._describe_gaps, project)
+                    project.application.describe_limits = partial(self._describe_limits, project)
+                    project.application.gaps = list(self._find_gaps(project))
                     project.application.risks = self._describe_risks()
-                    for line in self._describe_gaps(project):
+                    for line in self._describe_limits(project):
                         self._say_once(line)
                     return project
             project.remove()
@@ -136,7 +140,7 @@ class CopyStarter:
         services = set(map(service_of, failed))
         if not (services and self.may_concede):
             return None
-        exited = {service_of(name) for name, one in failed.items() if _has_exited(one)}
+        exited = {service_of(name) for name, one in failed.items() if has_exited(one)}
         stale = {one for one in self._pid_files if one.service in exited}
         if project.has_data and not stale.issubset(now.pid_files):
             return replace(now, pid_files=stale.union(now.pid_files))
@@ -148,10 +152,16 @@ class CopyStarter:
             return self._without({one: reason(list_hosts(blocked[one])) for one in callers}, now)
         if project.has_data and not self._has_tried_empty:
             self._has_tried_empty = True
-            return replace(now, why_empty=f"{', '.join(sorted(services))} did not start with it")
+            failures = {}
+            if not any(self._find_missing_files(project)):  # or else it may only have missed those
+                failures = dict(
+                    find_data_failures(project, self._original, failed, blocked=blocked)
+                )
+            why_empty = f"{', '.join(sorted(services))} did not start with it"
+            return replace(now, why_empty=why_empty, data_failures=failures)
 
         # The data was not the cause.
-        now = replace(now, why_empty=self.seed.why_empty)
+        now = replace(now, why_empty=self.seed.why_empty, data_failures={})
         if is_needed or not self._original.running or self._list_left_out():
             return None
         return self._without(dict.fromkeys(services, "it does not start in a copy"), now)
@@ -160,17 +170,30 @@ class CopyStarter:
         return replace(now, left_out=with_borrowers({**now.left_out, **reasons}, self._services))
 
     def _advise(self, blocked: Mapping[str, list[str]]) -> Iterator[str]:
-        yield from self._list_left_out()
+        yield from (gap.sentence for gap in self._list_left_out())
         yield from _describe_blocked(blocked)
         if blocked or self._list_left_out() or self._original.running:
             yield IN_PLACE
 
     # -- what the copy lacks -----------------------------------------------------------------------
 
-    def _list_left_out(self) -> list[str]:
+    def _list_left_out(self) -> list[Gap]:
         left_out = self._concessions.left_out
-        names = [name for name in self._original.wanted if name in left_out]
-        return [f"{name} is left out of the copy: {left_out[name]}." for name in names]
+        return [
+            Gap(name_service_gap(name), f"{name} is left out of the copy: {left_out[name]}.")
+            for name in self._original.wanted
+            if name in left_out
+        ]
+
+    def _find_gaps(self, project: CopyProject) -> Iterator[Gap]:
+        yield from self._list_left_out()
+        if why := self._concessions.why_empty:
+            yield Gap(ALL_DATA, f"Your data is not tested, and the copy has started empty: {why}.")
+        yield from self._find_missing_files(project)
+
+    def _find_missing_files(self, project: CopyProject) -> Iterator[Gap]:
+        yield from self.seed.hidden_files
+        yield from self._original.find_missed_mounts(project.wanted)
 
     def _describe_pid_files(self) -> Iterator[str]:
         files = () if self._concessions.why_empty else self._concessions.pid_files
@@ -182,21 +205,19 @@ class CopyStarter:
             )
 
     def _describe_risks(self) -> list[str]:
-        return [*self.seed.hidden_files, *self._describe_pid_files()]
+        return [
+            *map(describe_failed_start, self._concessions.data_failures),
+            *(gap.sentence for gap in self.seed.hidden_files),
+            *self._describe_pid_files(),
+        ]
 
-    def _describe_gaps(self, project: CopyProject) -> list[str]:
-        lines = [*self._describe_risks(), *self._list_left_out()]
-        if why := self._concessions.why_empty:
-            lines.append(f"Your data is not tested, and the copy has started empty: {why}.")
-        lines += self._original.describe_missed_mounts(project.wanted)
+    def _describe_limits(self, project: CopyProject) -> list[str]:
+        gaps = (gap.sentence for gap in self._find_gaps(project))
+        lines = list(dict.fromkeys([*self._describe_risks(), *gaps]))
         lines += _describe_blocked(project.blocked_hosts())
         subnets = self._original.subnets.values()
         lines += describe_outside_addresses(self._original.application.model, subnets)
         return lines
-
-
-def _has_exited(container: ContainerDetails) -> bool:
-    return not container.state.running or container.restart_count > 0
 
 
 def _describe_blocked(blocked: Mapping[str, list[str]]) -> Iterator[str]:

@@ -13,6 +13,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import Config, ContainerDetails, parse_details
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
+from straybit.chaos.gaps import Gap
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.programs import command_lines, guess_store
@@ -181,16 +182,17 @@ class Original:
                 yield f"value of {name}"
                 break
 
-    def describe_missed_mounts(self, services: Collection[str]) -> Iterator[str]:
-        """Yield a sentence for each place with data that the compose file does not lead to."""
+    def find_missed_mounts(self, services: Collection[str]) -> Iterator[Gap]:
+        """Yield a gap for each place with data that the compose file does not lead to."""
         for service in sorted(self.containers.keys() & self.model["services"].keys() & {*services}):
             settings = self.model["services"][service]
             for mount in find_other_mounts(settings, self.model, self.containers[service]):
-                yield (
+                sentence = (
                     f"The data of {service} in {mount.name or mount.source} is not tested, "
                     f"because the compose file no longer mounts that at {mount.destination}. "
                     "If a variable chooses it, set that."
                 )
+                yield Gap.of_data(service, mount.destination, sentence)
 
 
 def _unescaped(value: object) -> str:

@@ -63,11 +63,15 @@ _VOLUME_KEY = "com.docker.compose.volume"
 
 @dataclass(frozen=True, kw_only=True)
 class Concessions:
-    """What a copy lacks, so that it can start. Each service that is `left_out` has the reason."""
+    """What a copy lacks, so that it can start. Each service that is `left_out` has the reason.
+
+    `data_failures` says how each container has exited that only starts without its data.
+    """
 
     left_out: Mapping[str, str] = field(default_factory=dict)
     pid_files: Collection[PidFile] = ()
     why_empty: str = ""
+    data_failures: Mapping[str, str] = field(default_factory=dict)
 
 
 class CopyProject:
@@ -281,6 +285,7 @@ class CopyProject:
         self.application.whole_file.write_text(json.dumps(whole_model, indent=2))
         self.application.note_volumes = self._note_anonymous_volumes
         self.application.left_out = self._concessions.left_out
+        self.application.data_failures = self._concessions.data_failures
         self.application.has_data = self.has_data
         self.application.originals = self._original.running if self.has_data else {}
 

@@ -18,6 +18,7 @@ from straybit.backends.containers.owner import OWNER, RUN
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size
+from straybit.chaos.gaps import Gap
 from straybit.targets.compose.copying.footprint import DISK_RESERVE_BYTES, MEMORY_RESERVE_BYTES
 from straybit.targets.compose.copying.layers import LayerCopy, LayerTooLargeError
 from straybit.targets.compose.copying.moment import Reading, await_rest
@@ -120,20 +121,21 @@ class Seed:
         return bool(self.layers) or any(one.is_data and one.size for one in self.parts)
 
     @cached_property
-    def hidden_files(self) -> list[str]:
-        """A sentence for each folder of a layer at which the compose file now has a mount."""
-        lines = []
+    def hidden_files(self) -> list[Gap]:
+        """A gap for each folder of a layer at which the compose file now has a mount."""
+        gaps = []
         for name, layer in self.layers.items():
             service = service_of(name)
             mounts = self.original.model["services"][service].get("volumes") or ()
             points = [one["target"].rstrip("/") for one in mounts if one["type"] != "tmpfs"]
             for point, count in layer.count_files_below(points).items():
-                lines.append(
+                sentence = (
                     f"Your next `up` loses {count_of(count, 'file')}, which the copy lacks, too: "
                     f"{point} is in the container of {service}, and the compose file now "
                     f"has a mount there. {describe_move(service, point)}."
                 )
-        return lines
+                gaps.append(Gap.of_data(service, point, sentence))
+        return gaps
 
     def _take(self) -> None:
         original = self.original

@@ -102,6 +102,8 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `may_call` has the hosts outside that the copy may call.
     `prepare` has commands that run once on each copy: one for the visitor, or by service.
     `own_data` has the services whose files and SQLite databases must survive.
+    `accept_gaps` names what the tests may pass without, such as `service:proxy`.
+    With `up_at_boot`, something else, such as systemd, runs `docker compose up` after a reboot.
     """
 
     reset: dict[str, str] = {}
@@ -134,6 +136,8 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     may_call: tuple[str, ...] = ()
     prepare: str | dict[str, str] = {}
     own_data: dict[str, OwnDataSettings] = {}
+    accept_gaps: tuple[str, ...] = ()
+    up_at_boot: bool = False
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -225,6 +229,8 @@ _EXAMPLES = {
     "may_call": reach.EXAMPLE,
     "prepare": "COMMAND",
     "own_data": own_data.EXAMPLE,
+    "accept_gaps": "[service:proxy]",
+    "up_at_boot": "true",
 }
 """The form of each key's value, for error messages."""
 
@@ -302,6 +308,8 @@ def _combine(model: Model, overrides: Description) -> Description:
         prepare=_by_service(in_file.commands["prepare"], groups),
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
+        accept_gaps=in_file.accept_gaps,
+        up_at_boot=in_file.up_at_boot,
     )
     _validate(description, model)
     return description

@@ -20,10 +20,11 @@ _DELETED = 2
 
 @dataclass(frozen=True)
 class Layer:
-    """The `files` that a container has written, and all paths that it has `added` to its image."""
+    """The `files` that a container has written, and the paths that it has `added` or `deleted`."""
 
     files: Sequence[str]
     added: Collection[str]
+    deleted: Collection[str]
 
 
 def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> Layer:
@@ -32,7 +33,8 @@ def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> L
     paths = {change["Path"] for change in changes if change["Kind"] != _DELETED}
     folders = {str(PurePosixPath(path).parent) for path in paths}
     added = {change["Path"] for change in changes if change["Kind"] == _ADDED}
-    return Layer(sorted(paths.difference(skip, folders)), added)
+    deleted = {change["Path"] for change in changes if change["Kind"] == _DELETED}
+    return Layer(sorted(paths.difference(skip, folders)), added, deleted)
 
 
 def find_in_layer(

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
+from straybit.chaos.gaps import ACCEPT_KEY, format_acceptance, name_service_gap
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.stores.catalog import driver_for
 from straybit.stores.facts import KnownStore
@@ -263,6 +264,7 @@ class DescriptionDraft:
         sections = {
             "copy": self._copy_lines(),
             "may_pause": self._pause_lines(),
+            ACCEPT_KEY: self._gap_lines(),
             "stores": self._store_lines(),
             "callers": self.callers.lines(),
             "prepare": self.callers.visitor_lines(),
@@ -369,6 +371,11 @@ class DescriptionDraft:
         else:
             yield "# Faults hit your own containers and their data. Remove this to test a copy."
             yield "copy: false"
+
+    def _gap_lines(self) -> Iterator[str]:
+        if services := self._seen.idle_services:
+            yield "# The copy lacks these services. They have no data, port, caller or callee."
+            yield format_acceptance(map(name_service_gap, services))
 
     def _pause_lines(self) -> Iterator[str]:
         if self._seen.description.may_pause:

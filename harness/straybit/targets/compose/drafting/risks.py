@@ -79,7 +79,7 @@ def _outside_volumes(seen: SeenApplication) -> Iterator[tuple[str, ServiceFolder
 
 
 def _of_a_reboot(seen: SeenApplication) -> Iterator[str]:
-    if not seen.callers:
+    if not seen.callers or seen.description.up_at_boot:
         return
     if not seen.with_policy:
         yield NOTHING_COMES_BACK

@@ -164,8 +164,10 @@ class SeenApplication:
     """Where its copy keeps data; first what `down` and `up` lose."""
     gaps: Sequence[str] = ()
     """A sentence for each thing that its copy has lacked."""
+    idle_services: Sequence[str] = ()
+    """The services that its copy has lacked, and that nothing else can miss."""
     risks: Sequence[str] = ()
-    """Those of them that are defects of the application."""
+    """Those of the `gaps` that are defects of the application."""
     original: OriginalData = field(default_factory=OriginalData)
     """The user's own containers."""
 

@@ -153,6 +153,13 @@ def test_a_reboot_after_a_power_failure_loses_nothing(cluster):
             trial.watch(1)  # the power fails at the end of the block
         trial.expect_recovered()
 """
+ORDERLY_REBOOT_TEST = """
+def test_all_comes_back_after_an_orderly_reboot(cluster):
+    # `restart: on-failure` does not start a service that has stopped without an error.
+    with cluster.trial(OrderlyReboot()) as trial:
+        trial.watch(1)  # the machine shuts down at the end of the block
+    trial.expect_recovered()
+"""
 WHOLE_DOWN_TEST = """
 def test_the_application_survives_down_and_up(cluster):
     with cluster.trial(DownAndUp()) as trial:
@@ -225,6 +232,7 @@ ORDER = (
     ROLL_TEST,
     REBOOT_TEST,
     REBOOT_WITH_STORES_TEST,
+    ORDERLY_REBOOT_TEST,
     POWER_TEST,
     ROT_TEST,
     WHOLE_DOWN_TEST,
@@ -254,6 +262,7 @@ FAULTS = (
     "FullDisk",
     "Isolate",
     "Kill",
+    "OrderlyReboot",
     "Pause",
     "PowerLoss",
     "Reboot",

@@ -38,6 +38,7 @@ from straybit.targets.compose.drafting.caller_tryout import CallerTryout
 from straybit.targets.compose.drafting.data_survey import with_data_places
 from straybit.targets.compose.drafting.disk_survey import DiskSurvey
 from straybit.targets.compose.drafting.driver_tryout import DriverTryout, driven_services
+from straybit.targets.compose.drafting.idle_services import find_idle_services
 from straybit.targets.compose.drafting.neighbours import Neighbours
 from straybit.targets.compose.drafting.recognition import (
     RETRY_INTERVAL_S,
@@ -116,7 +117,8 @@ def watch_application(
             finally:
                 remove_bucket(host.s3_endpoints, say, session.may_keep_data)
         if services.copy is not None:
-            gaps = [*services.copy.find_gaps(), *seen.gaps]
+            gaps = [*services.copy.describe_limits(), *seen.gaps]
+            seen = replace(seen, idle_services=list(find_idle_services(services.copy)))
             seen = replace(seen, gaps=gaps, risks=services.copy.risks)
     return _with_backups(replace(seen, original=read_original(application)), application)
 

@@ -32,7 +32,12 @@ from straybit.targets.compose.evidence.own_data_advice import (
 from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes, suggest_volumes
 from straybit.targets.compose.network.traffic import without_port
 
-_AS_STORES_SEE_IT = {"DownAndUp": "Restart", "Update": "Restart", "Reboot": "PowerLoss"}
+_AS_STORES_SEE_IT = {
+    "DownAndUp": "Restart",
+    "Update": "Restart",
+    "OrderlyReboot": "Restart",
+    "Reboot": "PowerLoss",
+}
 _OF_RECOVERY = (Risk.NO_RECOVERY, Risk.LATE_RECOVERY)
 
 

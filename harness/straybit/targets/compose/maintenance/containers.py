@@ -13,7 +13,7 @@ from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.recreation import ContainerRecreation
 from straybit.targets.compose.maintenance.upgrade import Upgrade
 from straybit.targets.compose.maintenance.whole.down_and_up import WholeDownAndUp
-from straybit.targets.compose.maintenance.whole.reboot import CopyMachine
+from straybit.targets.compose.maintenance.whole.reboot import CopyMachine, OrderlyMachine
 from straybit.targets.compose.maintenance.whole.update import ServiceUpdate
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.system import ComposeSystem
@@ -58,6 +58,10 @@ class ContainerMaintenance(Maintenance):
     def reboot(self, fault: str, *, stores_late_s: float) -> CopyMachine:
         """See Maintenance."""
         return CopyMachine(self.system, fault, stores_late_s=stores_late_s)
+
+    def orderly_reboot(self, fault: str, *, stores_late_s: float) -> OrderlyMachine:
+        """See Maintenance."""
+        return OrderlyMachine(self.system, fault, stores_late_s=stores_late_s)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> NewNode:
         """See Maintenance."""

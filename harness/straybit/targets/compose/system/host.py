@@ -17,6 +17,7 @@ from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
 from straybit.backends.target_host import TargetHost
 from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.gaps import Defect, Gap
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
@@ -84,6 +85,10 @@ class ComposeHost(TargetHost):
         """The links that carried an HTTP request with a body in the baseline runs."""
         self.other_gaps: dict[str, None] = {}
         """A sentence for each thing that a fault could not test."""
+        self.gaps: list[Gap] = list(services.copy.gaps if services.copy else ())
+        """What the copy lacks, and what a fault has needed in vain."""
+        self.defects: list[Defect] = []
+        """What the faults have shown apart from the result of their trials."""
         self.investigate: Callable[[TrialHistory], None] = lambda _: None
         """Looks for the obstacle of a failed trial. That may repair the copy, so it comes last."""
         self.investigated_at = 0.0
@@ -164,7 +169,7 @@ class ComposeHost(TargetHost):
         lines += self.callers.describe_unchecked(others, self.writes.links)
         lines += self.other_gaps
         lines += [line for store in self.driven for line in store.describe_gaps()]
-        of_copy = services.copy.find_gaps() if services.copy else ()
+        of_copy = services.copy.describe_limits() if services.copy else ()
         return [*self.writes.describe_gaps(), *of_copy, *lines]
 
     def find_unsaved(self, *, has_failed: bool) -> UnsavedData | None:

@@ -30,6 +30,7 @@ from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import InvalidTrial, TargetError, UnsupportedError
 from straybit.chaos.faults.flips import toxic_of
+from straybit.chaos.gaps import ALL_DATA, Defect, Gap
 from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
@@ -49,6 +50,7 @@ from straybit.targets.compose.evidence.check_advice import DISK_CHECK
 from straybit.targets.compose.evidence.damage_memory import find_earlier_damage, remember_damage
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.remedies import explain_history
+from straybit.targets.compose.evidence.start_advice import explain_failed_start
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
 from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
@@ -119,6 +121,7 @@ class ComposeSystem(InstrumentedSystem):
             check: f"No log line matched {pattern!r}. If one should, check the service's log level."
             for check, pattern in description.checks.items()
         }
+        self.accepted_gaps = description.accept_gaps
         self._has_traffic = send is not None
         self.has_clients: Callable[[], bool] = lambda: False
         """Returns whether the current test brings clients or traffic of its own."""
@@ -288,6 +291,17 @@ class ComposeSystem(InstrumentedSystem):
             suggest_volumes=self.backend.edits.suggest_volumes,
         )
         return [*filter(None, [error]), *self.backend.edits.with_steps(lines, history.surveys)]
+
+    def find_defects(self) -> Sequence[Defect]:
+        """See InstrumentedSystem. A user who accepts an empty copy does not test the data."""
+        copy = self._services.copy
+        failures = copy.data_failures if copy and ALL_DATA not in self.accepted_gaps else {}
+        of_start = (explain_failed_start(name, failure) for name, failure in failures.items())
+        return [*of_start, *self.backend.defects]
+
+    def find_gaps(self) -> Sequence[Gap]:
+        """See InstrumentedSystem."""
+        return self.backend.gaps
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem. Any service that talks to others may verify a checksum."""

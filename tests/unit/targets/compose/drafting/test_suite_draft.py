@@ -495,6 +495,7 @@ def test_an_application_is_rebooted_and_replaced_as_a_whole():
     faults = re.findall(r"(?m)^ +with cluster\.trial\((\w+\(.*?\))", drafts.tests)
     assert faults[3:] == [
         "Reboot(stores_late_s=seconds)",
+        "OrderlyReboot()",
         'BitRot(node, path="base/*")',
         "DownAndUp()",
         'Update("b")',
@@ -523,7 +524,7 @@ def test_callers_must_follow_while_the_leader_is_dead():
 def test_one_service_is_enough():
     """It needs no blank, and the commands of the visitor are a comment."""
     drafts = Drafts({}, description=COPY, callers={"edge": WEB})
-    assert len(functions_in(drafts.tests)) == 2
+    assert len(functions_in(drafts.tests)) == 3
     assert drafts.blanks == []
     description = YAML(typ="safe").load(uncommented(drafts.description, "# prepare:"))["x-straybit"]
     assert description["callers"] == {"edge": {"get": "80/", "ports": [80]}}

@@ -1,4 +1,4 @@
-"""A power failure of a whole copy, and the starts that the engine would make after it."""
+"""A power failure or a shutdown of a whole copy, and the starts that the engine then makes."""
 
 from __future__ import annotations
 
@@ -7,16 +7,20 @@ from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.gaps import PRIVATE_DISKS, Defect, Gap
 from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import Machine
 from straybit.targets.announce import announce
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.compose.disks.stops import halt
+from straybit.targets.compose.disks.stops import halt, stop_gracefully
 from straybit.targets.compose.disks.volumes import mounts_of, volumes_in
 from straybit.targets.compose.evidence.policy_advice import (
-    NOTHING_COMES_BACK,
+    explain_clean_exit,
+    explain_dead_machine,
     explain_missing_policy,
 )
+from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.order import StartOrder
 from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
@@ -25,6 +29,8 @@ from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.disk.private.protocol import CutResult
 from straybit_faults.disk.protocol import NodeMounts
+
+_DEAD_MACHINE = "After a reboot, nothing came back by itself."
 
 
 class _AllDisks(ContainerDisks):
@@ -75,8 +81,10 @@ class CopyMachine(Machine):
         self._with_data = [name for name in host.holders() if name not in caches]
         nodes = map(host.node_of, self._with_data)
         self.holders = [node for node in nodes if node in self.disks.nodes]
-        needed = [name for name in self._services.names if name not in host.callers.optional]
-        self.has_policies = any(map(self._comes_back, needed))
+        self._needed = [name for name in self._services.names if name not in host.callers.optional]
+        self._has_policies = any(map(self._has_policy, self._needed))
+        self._has_unit = self._services.description.up_at_boot
+        self.comes_back = self._has_policies or self._has_unit
         self._left_down: list[str] = []
         self._error = ""
 
@@ -89,6 +97,7 @@ class CopyMachine(Machine):
             if sentence not in self._host.other_gaps:
                 announce(sentence)
             self._add_gap(sentence)
+            self._host.gaps.append(Gap(PRIVATE_DISKS, sentence))
             return
         for name in self._with_data:
             if self._host.node_of(name) not in self.holders:
@@ -104,25 +113,36 @@ class CopyMachine(Machine):
     def start(self) -> str:
         """See ApplicationChange."""
         with self._explaining():
-            if self.has_policies:
+            if self._has_policies:
                 self._start_as_engine()
-            else:
+            if not self.comes_back:
+                self._note_dead_machine()
+            if self._has_unit or not self._has_policies:
                 self._start_with_compose()
+            else:
+                self._leave_down()
         self._host.investigate = Inquiry(
-            self._system, self._copy, follows_depends_on=not self.has_policies
+            self._system, self._copy, follows_depends_on=not self._has_policies
         )
         return self._error
 
-    def _comes_back(self, name: str) -> bool:
-        """Docker records all that were running as failed, so even `on-failure` starts them."""
+    def _has_policy(self, name: str) -> bool:
         return self._services.details[name].host_config.restart_policy.is_set
 
+    def _is_started(self, name: str) -> bool:
+        """Docker records all that were running as failed, so even `on-failure` starts them."""
+        return self._has_policy(name)
+
+    def _note_dead_machine(self) -> None:
+        """The test fails for that, and goes on to judge the data after `up`."""
+        host = self._host
+        if not any(defect.sentence == _DEAD_MACHINE for defect in host.defects):
+            lines = explain_dead_machine(sorted(set(map(service_of, self._needed))))
+            advice = host.edits.with_steps(lines, ())
+            defect = Defect(sentence=_DEAD_MACHINE, risk=Risk.NO_RECOVERY, advice=advice)
+            host.defects.append(defect)
+
     def _start_with_compose(self) -> None:
-        sentence = f"{NOTHING_COMES_BACK} The test has started them with `up`."
-        if sentence not in self._host.other_gaps:
-            announce(sentence)
-        self._add_gap(sentence)
-        self._host.edits.note()
         compose = ComposeCommands(self._system, self._copy, with_jobs=True)
         compose.create()
         self._error = compose.up()
@@ -131,7 +151,7 @@ class CopyMachine(Machine):
         """The engine starts all at once, so any order can happen. This is the worst one."""
         services = self._services
         guests = {one for name in services.names for one in services.with_guests([name])[1:]}
-        hosts = [name for name in services.names if name not in guests and self._comes_back(name)]
+        hosts = [name for name in services.names if name not in guests and self._is_started(name)]
         callers = services.description.callers
         stores = [name for name in self._host.holders() if service_of(name) not in callers]
         late = self._system.disks.in_start_order([name for name in hosts if name in stores])
@@ -143,16 +163,19 @@ class CopyMachine(Machine):
             with waiting_for("the stores, which start late", self._stores_late_s):
                 LIVE.pause(self._stores_late_s)
         self._start(late)
+
+    def _leave_down(self) -> None:
+        services = self._services
         for name in filter(services.is_down_on_purpose, services.names):
             services.expect_no_exit(name)
             if name in self._host.callers.optional:
-                announce(f"{name} has no `restart` policy, so it stays down after a reboot.")
-            elif not self._comes_back(name):
+                announce(f"The engine does not start {name} after this reboot, so it stays down.")
+            elif not self._is_started(name):
                 self._left_down.append(name)
                 services.left_down.add(name)
 
     def _start(self, hosts: Sequence[str]) -> None:
-        for name in filter(self._comes_back, self._services.with_guests(hosts)):
+        for name in filter(self._is_started, self._services.with_guests(hosts)):
             self._services.start(name)
 
     def find_obstacle(self) -> Diagnosis | None:
@@ -166,3 +189,43 @@ class CopyMachine(Machine):
     def quote_log(self) -> str:
         """Return what has made `up` fail, such as a job."""
         return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""
+
+
+class OrderlyMachine(CopyMachine):
+    """A machine that shuts down: the engine stops all containers at once, and nothing is lost."""
+
+    def __init__(self, system: ComposeSystem, fault: str, *, stores_late_s: float) -> None:
+        super().__init__(system, fault, stores_late_s=stores_late_s)
+        self._stops: dict[str, Stop] = {}
+
+    def prepare(self) -> None:
+        """A shutdown needs no private disks."""
+        self._system.disks.prepare_new_containers()
+
+    def stop(self) -> None:
+        """See ApplicationChange."""
+        services = self._services
+        with self._explaining():
+            stop_gracefully(services, services.names)
+        self._stops = {
+            name: Stop.of(services, name, self._host.node_of(name)) for name in services.names
+        }
+
+    def _is_started(self, name: str) -> bool:
+        policy = self._services.details[name].host_config.restart_policy
+        return self._stops[name].status != 0 if policy.name == "on-failure" else policy.is_set
+
+    def describe_effect(self) -> str:
+        """Describe the stops that have ended in a kill."""
+        return "; ".join(filter(None, map(Stop.describe, self._stops.values())))
+
+    def diagnose(self) -> Diagnosis | None:
+        """Return why the stop of a node with data has ended in a kill, if one has."""
+        stops = (stop for name, stop in self._stops.items() if name in self._with_data)
+        return next(filter(None, map(Stop.diagnose, stops)), None)
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """A missing policy shows after a power failure, too, so `on-failure` comes first."""
+        if clean := sorted(set(map(service_of, filter(self._has_policy, self._left_down)))):
+            return explain_clean_exit(clean)
+        return super().find_obstacle()

@@ -1,0 +1,111 @@
+"""What keeps a test from passing, although none of its trials has seen harm.
+
+A *gap* is something that the test could not look at. It has no verdict then, unless the user has
+accepted that gap by its name. A *defect* has shown outside the trials, and fails the test.
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from straybit.chaos.errors import InvalidTrial, TrialFailed
+from straybit.chaos.history.records import TrialHistory
+
+ACCEPT_KEY = "accept_gaps"
+"""The key of a description that has the names of the accepted gaps."""
+ALL_DATA = "data"
+PRIVATE_DISKS = "private-disks"
+NO_START = "no start"
+"""The risk of a service that does not start on its own data."""
+MAX_NAMED_GAPS = 5
+
+_PLAIN_NAME = re.compile(r"[\w./:-]*[\w./-]")
+
+
+@dataclass(frozen=True)
+class Gap:
+    """The `name` by which a description accepts a gap, and a `sentence` about it."""
+
+    name: str
+    sentence: str
+
+    @classmethod
+    def of_data(cls, owner: str, place: str, sentence: str) -> Gap:
+        """Return the gap of a folder or a table, or without a `place` of all that its owner has."""
+        return cls(":".join(filter(None, [ALL_DATA, owner, place])), sentence)
+
+
+def name_service_gap(service: str) -> str:
+    """Return the name of the gap that a left-out service is."""
+    return f"service:{service}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Defect:
+    """A `sentence` about what the system did wrong, its `risk`, and lines of `advice`."""
+
+    sentence: str
+    risk: str
+    advice: Sequence[str]
+
+
+class DefectError(TrialFailed):
+    """The system has defects that no trial judges. The first is the worst."""
+
+    def __init__(self, defects: Sequence[Defect]) -> None:
+        worst, *others = defects
+        super().__init__(worst.sentence)
+        self.risks = tuple(defect.risk for defect in defects)
+        self.add_advice(*worst.advice, *describe_defects(others))
+
+
+def describe_defects(defects: Iterable[Defect]) -> Iterator[str]:
+    """Yield the lines that add defects to the message of another failure."""
+    for defect in defects:
+        yield defect.sentence
+        yield from defect.advice
+
+
+def find_unread(history: TrialHistory) -> Iterator[Gap]:
+    """Yield a gap for each part of the user's data that a trial could not compare.
+
+    A trial that has not recovered says that itself, and so does a test that leaves a node down.
+    """
+    if history.away or (history.probes and history.probes[-1].problems):
+        return
+    unlisted = {survey.name: survey.why_no_datasets for survey in history.surveys}
+    for check in history.own_data:
+        owner = check.owner
+        for change in check.changes:
+            if reason := change.why_unread:
+                name = change.dataset.name
+                sentence = f"straybit could not check {name} in {owner} ({reason})."
+                yield Gap.of_data(owner, name, sentence)
+        why_unlisted = check.files.why_unread if check.files else unlisted.get(check.store, "")
+        if why_unlisted:
+            sentence = f"straybit could not list the data of {owner} ({why_unlisted})."
+            yield Gap.of_data(owner, "", sentence)
+
+
+def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
+    """Raise InvalidTrial unless each gap is accepted. The message has the line that does that."""
+    by_name = {gap.name: gap.sentence for gap in gaps if gap.name not in accepted}
+    if not by_name:
+        return
+    names = list(by_name)[:MAX_NAMED_GAPS]
+    lines = [by_name[name] for name in names]
+    if more := len(by_name) - len(names):
+        lines.append(f"There are {more} more gaps.")
+    line = format_acceptance([*accepted, *names])
+    lines.append(f"To let tests pass without that, write `{line}` in x-straybit.")
+    raise InvalidTrial(" ".join(lines))
+
+
+def format_acceptance(names: Iterable[str]) -> str:
+    """Return the line of a description that accepts the gaps of these names."""
+    words = [name if _PLAIN_NAME.fullmatch(name) else json.dumps(name) for name in names]
+    return f"{ACCEPT_KEY}: [{', '.join(words)}]".replace("$", "$$")

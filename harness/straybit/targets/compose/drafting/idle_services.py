@@ -1,0 +1,51 @@
+"""Find the services that a copy lacks, and that nothing else can miss."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.description.links import Model, find_links
+from straybit.targets.compose.disks.layer import read_layer
+
+_STORING = ("bind", "volume")
+
+
+def find_idle_services(copy: ApplicationCopy) -> Iterator[str]:
+    """Yield each left-out service that has no data, no port, no caller and no callee.
+
+    An updater with only the engine's socket is one. Raises EngineError.
+    """
+    model = copy.original.model
+    linked = {name for link in find_links(model) for name in (link.caller, link.callee)}
+    for name, service in model["services"].items():
+        if needed := service.get("depends_on"):
+            linked.update([name, *needed])
+    for name in sorted(copy.left_out.keys() & model["services"].keys() - linked):
+        service = model["services"][name]
+        if not (_is_reachable(service) or _has_data(copy, name, service)):
+            yield name
+
+
+def _is_reachable(service: Model) -> bool:
+    """With a `network_mode`, any port that it listens on is that of the host or of a neighbour."""
+    return bool(service.get("ports")) or service.get("network_mode", "none") != "none"
+
+
+def _is_socket(mount: Model) -> bool:
+    """The path is on the engine's host, which may be another machine."""
+    return mount["type"] == "bind" and str(mount["source"]).endswith(".sock")
+
+
+def _has_data(copy: ApplicationCopy, name: str, service: Model) -> bool:
+    mounts = service.get("volumes") or ()
+    writable = [one for one in mounts if one["type"] in _STORING and not one.get("read_only")]
+    if service.get("volumes_from") or not all(map(_is_socket, writable)):
+        return True
+    for container, summary in copy.original.by_name().items():
+        if service_of(container) == name:
+            points = [one.destination for one in summary.mounts]
+            if summary.volumes or read_layer(copy.engine, summary.id, skip=points).files:
+                return True
+    return False
