@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
+from enum import Enum
 
 from straybit.stores.own_data.contents import (
     MAX_FOUND_TEXTS,
@@ -29,6 +30,17 @@ ORDER BY name
 """
 
 
+class Check(Enum):
+    """How much of a database our SQLite can verify. The value says what it leaves out.
+
+    The application's SQLite may be newer, or have other functions and collations.
+    """
+
+    ALL = ""
+    PAGES = "its indexes were not checked, since they need the application's own SQLite"
+    NOTHING = "its integrity was not checked, since its schema needs a newer SQLite"
+
+
 @dataclass(frozen=True)
 class SqliteContents:
     """`damage` is what its integrity check has found."""
@@ -39,17 +51,22 @@ class SqliteContents:
     """The size of each table's sample."""
     unread: frozenset[str] = frozenset()
     """The tables beyond the limit, and those that need a function of the application."""
+    check: Check = Check.ALL
 
 
 def read_database(
     image: bytearray, *, is_exempt: Callable[[str], bool], like: SqliteContents | None = None
 ) -> SqliteContents:
-    """Read a sample of each table, or the same samples as in `like`."""
+    """Read a sample of each table, or the same samples as in `like`.
+
+    With `like`, the database must also pass the check that it has passed then.
+    """
     if not image:
         return SqliteContents()
     try:
-        with closing(_open(image)) as database:
-            damage = _check(database)
+        check = like.check if like else _choose_check(image)
+        with closing(_open(image, is_lenient=check is Check.NOTHING)) as database:
+            damage = _find_damage(database, check)
             names = [name for name in _list_tables(database) if not is_exempt(name)]
             chosen = [name for name in names if name in like.tables] if like else names[:MAX_TABLES]
             share = MAX_ROWS_OF_DATABASE // max(1, len(chosen))
@@ -58,7 +75,8 @@ def read_database(
             for name in chosen:
                 with suppress(sqlite3.OperationalError):
                     tables[name] = _read_table(database, name, max_rows)
-            return SqliteContents(tables, damage, max_rows, frozenset(names).difference(tables))
+            unread = frozenset(names).difference(tables)
+            return SqliteContents(tables, damage, max_rows, unread, check)
     except sqlite3.DatabaseError as error:
         return SqliteContents(damage=str(error))
 
@@ -67,7 +85,7 @@ def read_texts(image: bytearray) -> Iterator[str]:
     """See `TableReader`. A table that cannot be read has none."""
     if not image:
         return
-    with suppress(sqlite3.DatabaseError), closing(_open(image)) as database:
+    with suppress(sqlite3.DatabaseError), closing(_open(image, is_lenient=True)) as database:
         for table in _list_tables(database)[:MAX_TABLES]:
             with suppress(sqlite3.DatabaseError):
                 for row in database.execute(f"SELECT * FROM {_quote(table)} LIMIT {MAX_TEXT_ROWS}"):
@@ -78,7 +96,7 @@ def find_texts(image: bytearray, marker: str) -> Iterator[tuple[str, str]]:
     """Yield the texts that have a word, each after its table."""
     if marker.encode() not in image:
         return
-    with suppress(sqlite3.DatabaseError), closing(_open(image)) as database:
+    with suppress(sqlite3.DatabaseError), closing(_open(image, is_lenient=True)) as database:
         for table in _list_tables(database)[:MAX_TABLES]:
             with suppress(sqlite3.DatabaseError):
                 rows = database.execute(f"SELECT * FROM {_quote(table)}")
@@ -86,10 +104,13 @@ def find_texts(image: bytearray, marker: str) -> Iterator[tuple[str, str]]:
                 yield from ((table, text) for text in itertools.islice(texts, MAX_FOUND_TEXTS))
 
 
-def _open(image: bytearray) -> sqlite3.Connection:
+def _open(image: bytearray, *, is_lenient: bool) -> sqlite3.Connection:
+    """A lenient connection skips the parts of the schema that it cannot parse."""
     database = sqlite3.connect(":memory:")
     database.deserialize(image)
     database.text_factory = lambda data: data.decode(errors="backslashreplace")
+    database.execute(f"PRAGMA writable_schema = {int(is_lenient)}")
+    database.execute("PRAGMA ignore_check_constraints = 1")  # their functions may differ, too
     return database
 
 
@@ -97,13 +118,30 @@ def _list_tables(database: sqlite3.Connection) -> list[str]:
     return [name for (name,) in database.execute(_TABLES)]
 
 
-def _check(database: sqlite3.Connection) -> str:
-    """An index may need a collation or a function that only the application has."""
-    for check in ("integrity_check", "quick_check"):
-        with suppress(sqlite3.OperationalError):
-            ((result,),) = database.execute(f"PRAGMA {check}(1)").fetchall()
-            return "" if result == "ok" else str(result.splitlines()[-1])
+def _choose_check(image: bytearray) -> Check:
+    """Return the most that a database passes before any fault. Raises sqlite3.DatabaseError."""
+    with closing(_open(image, is_lenient=False)) as database:
+        try:
+            _list_tables(database)
+        except sqlite3.DatabaseError:
+            return Check.NOTHING
+        with suppress(sqlite3.OperationalError):  # it lacks a function or a collation
+            if not _run_check(database, "integrity_check"):
+                return Check.ALL
+        return Check.PAGES
+
+
+def _find_damage(database: sqlite3.Connection, check: Check) -> str:
+    pragmas = {Check.ALL: ["integrity_check", "quick_check"], Check.PAGES: ["quick_check"]}
+    for pragma in pragmas.get(check, ()):
+        with suppress(sqlite3.OperationalError):  # a new index may need a function
+            return _run_check(database, pragma)
     return ""
+
+
+def _run_check(database: sqlite3.Connection, pragma: str) -> str:
+    ((result,),) = database.execute(f"PRAGMA {pragma}(1)").fetchall()
+    return "" if result == "ok" else str(result.splitlines()[-1])
 
 
 def _read_table(database: sqlite3.Connection, table: str, max_rows: int) -> Contents:
@@ -114,7 +152,7 @@ def _read_table(database: sqlite3.Connection, table: str, max_rows: int) -> Cont
     rows = database.execute(f"SELECT {selection} FROM {_quote(table)} NOT INDEXED LIMIT {max_rows}")
     pairs = ((_digest([row[index] for index in key] or row), Item(_digest(row))) for row in rows)
     items = number_duplicates(pairs)
-    ((size,),) = database.execute(f"SELECT count(*) FROM {_quote(table)}")
+    ((size,),) = database.execute(f"SELECT count(1) FROM {_quote(table)} NOT INDEXED")
     ((schema_version,),) = database.execute("PRAGMA schema_version")
     return Contents(items=items, is_sample=size > len(items), size=size, identity=schema_version)
 

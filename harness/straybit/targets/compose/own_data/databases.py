@@ -17,7 +17,7 @@ from straybit.chaos.history.survey import Dataset
 from straybit.engine.state.readers.sqlite_image import NoDatabaseError
 from straybit.stores.own_data.comparison import Comparison, Reading, prefer_original
 from straybit.stores.own_data.contents import UNSHARDED
-from straybit.stores.own_data.sqlite import SqliteContents, read_database
+from straybit.stores.own_data.sqlite import MAX_TABLES, SqliteContents, read_database
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.own_data.files import find_discarded
@@ -27,6 +27,7 @@ from straybit.targets.compose.own_data.witness import find_started
 TELLING_GROWTHS = 2
 """A queue, too, may be longer at one reading than at the last."""
 
+_UNREADABLE = f"it needs the application's own SQLite, or comes after the first {MAX_TABLES} tables"
 _NO_TRAFFIC = "it cannot see the statements that go to SQLite"
 
 
@@ -129,12 +130,12 @@ class DatabaseWatch:
             changes = list(self._find_changes(has_started=bool(started)))
         except (OSError, BackendError) as error:
             changes = [DatasetChange(dataset=self._whole, why_unread=str(error))]
-        unread = len(self._before.unread)
+        unchecked = self._before.check.value
         return OwnDataCheck(
             store=self.store,
             item="row",
             changes=tuple(changes),
-            omissions=(f"{unread} of its tables were not read",) if unread else (),
+            omissions=(unchecked,) if unchecked else (),
             has_restarted=bool(started),
             service=service_of(self._file.name),
             application=ApplicationActivity(started=started, why_unread=_NO_TRAFFIC),
@@ -164,6 +165,8 @@ class DatabaseWatch:
             yield DatasetChange(dataset=self._whole, is_gone=True, size=size, discarded_with=place)
             return
 
+        for table in sorted(before.unread):
+            yield DatasetChange(dataset=file.dataset(table), why_unread=_UNREADABLE)
         for table, comparison in self._comparisons.items():
             now = self._reading(after, table)
             change = comparison.add(now, restarted=())
@@ -185,5 +188,5 @@ class DatabaseWatch:
         if table in contents.tables:
             return Reading(parts={name: {UNSHARDED: contents.tables[table]}})
         if table in contents.unread:
-            return Reading(unreached={name: "it needs a function of the application"})
+            return Reading(unreached={name: _UNREADABLE})
         return Reading(lacking={name})
