@@ -82,6 +82,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Unless the survey shows that they all match on one node, the cause is at most possible.
     `in_cluster` is a further sentence of the cause, unless the store is a single server.
     With `is_in_memory`, even a clean stop loses all data, so every change needs the remedy first.
+    With `needs_steps`, merely changing the setting loses data, so `init` names the remedy, too.
     `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
     """
 
@@ -93,6 +94,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     process: str = ""
     needs_failover: bool = False
     is_in_memory: bool = False
+    needs_steps: bool = False
     when: dict[str, str] = {}
     manual: str = ""
     remedy: str = ""

@@ -1,6 +1,7 @@
 """The files and the SQLite of an application, each with a planted loss."""
 
 import json
+import re
 
 import pytest
 from following_advice import run_steps

@@ -85,7 +85,7 @@ def test_the_advice_of_init_keeps_all_data_with_its_owners(application):
     files, old_containers = list_files(project), project.run("docker compose ps --quiet").split()
 
     output = project.init()
-    print(output)
+    assert "`appendonly` is no on cache. To prevent it, run `CONFIG SET appendonly yes`" in output
     project.write({name: one | {"restart": "unless-stopped"} for name, one in SERVICES.items()})
     add_lines(project, output)
     run_steps(project, output)

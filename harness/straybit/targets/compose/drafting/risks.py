@@ -116,7 +116,10 @@ def _in_settings(
         if (event := _event_of(weakness)) is None:
             continue
         if (assessment := assess(weakness, survey)).presence is Presence.SHOWN:
-            yield event, assessment.evidence
+            steps = (
+                f". To prevent it, {weakness.remedy.rstrip('.')}" if weakness.needs_steps else ""
+            )
+            yield event, assessment.evidence + steps
             continue
         if (new := survey.new_dataset) and is_met(weakness, new.settings):
             values = (f"`{name}: {new.settings[name]}`" for name in weakness.when)

@@ -13,8 +13,9 @@ MAX_SEPARATE = 4
 
 _DISPOSABLE_FOLDERS = ("/dev", "/run", "/var/run", "/var/cache")
 """The file system standard allows these to be emptied."""
-_DISPOSABLE_NAMES = ("__pycache__", "hsperfdata_", "docker-init")
-"""How the names of Python's cache, the JVM's counters and the program of `init: true` begin."""
+_DISPOSABLE_NAMES = ("__pycache__", "hsperfdata_", "docker-init", ".s.PGSQL.")
+"""How the names of Python's cache, the JVM's counters, `init: true` and a socket begin."""
+_DISPOSABLE_ENDINGS = (".pid", ".sock")
 
 
 def choose_paths(
@@ -50,4 +51,5 @@ def choose_paths(
 
 def _is_disposable(file: PurePosixPath) -> bool:
     has_such_name = any(part.startswith(_DISPOSABLE_NAMES) for part in file.parts)
-    return has_such_name or any(map(file.is_relative_to, _DISPOSABLE_FOLDERS))
+    is_in_such_folder = any(map(file.is_relative_to, _DISPOSABLE_FOLDERS))
+    return has_such_name or is_in_such_folder or file.suffix in _DISPOSABLE_ENDINGS

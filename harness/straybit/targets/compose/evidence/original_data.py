@@ -17,7 +17,7 @@ from straybit.stores.facts import KnownStore
 from straybit.stores.weaknesses import is_met
 from straybit.targets.compose.disks.volumes import point_around
 
-_TEMPORARY_ENDINGS = ("-wal", "-shm", "-journal", ".pid", ".lock", ".sock")
+_TEMPORARY_ENDINGS = ("-wal", "-shm", "-journal", ".lock")
 """Those of the files that a server removes when it stops."""
 
 

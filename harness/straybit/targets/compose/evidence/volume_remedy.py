@@ -66,7 +66,7 @@ def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[_Vol
             around = point_around(folder, first.mounts)
             if around in first.anonymous or around in first.in_memory:
                 point, existing = around, first.anonymous.get(around, "")
-        stem = re.sub("[^A-Za-z0-9]+", "-", f"{service}-{point}").strip("-")
+        stem = re.sub("[^A-Za-z0-9]+", "-", f"{service}-{point}")
         name = _free_name(stem, {*original.volume_names, *(one.name for one in volumes.values())})
         volumes.setdefault((service, point), _Volume(service, point, name, existing))
     return list(volumes.values())

@@ -27,7 +27,7 @@ STORES = {store.group: store for store in known_stores()}
         pytest.param(["/dump.rdb"], [], ["/dump.rdb"], id="not the root"),
         pytest.param(["/srv/a/1.jpg", "/srv/a/v"], ["/srv/a/v"], ["/srv/a/1.jpg"], id="no volume"),
         pytest.param(["/srv/settings/a.ini"], ["/srv/settings/a.ini"], [], id="only a mount"),
-        pytest.param(["/run/a.pid", "/app/__pycache__/a.pyc"], [], [], id="disposable"),
+        pytest.param(["/run/a", "/srv/a.pid", "/app/__pycache__/a.pyc"], [], [], id="disposable"),
     ],
 )
 def test_the_paths_hold_all_that_was_written_and_no_mount(files, mounts, expected):
