@@ -27,7 +27,7 @@ from straybit.targets.compose.containers.application import (
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.programs import command_lines, guess_store
-from straybit.targets.compose.description.files import files_read
+from straybit.targets.compose.description.files import DEFAULT_NAMES, default_override
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.disks.volumes import point_around
@@ -153,10 +153,18 @@ def _list_options(
         yield from ("-p", application.project)
     if files and folder != files[0].parent:
         yield from ("--project-directory", os.path.relpath(folder))
-    for file in () if files == files_read([]) else files:
+    for file in () if files == _list_default_files() else files:
         yield from ("-f", os.path.relpath(file))
     for file in _existing(labels.get(ENV_FILES, "")):
         yield from ("--env-file", os.path.relpath(file))
+
+
+def _list_default_files() -> list[Path]:
+    """COMPOSE_FILE does not count, since it names the copy during a test."""
+    candidates = (Path(name).resolve() for name in DEFAULT_NAMES)
+    if (main := next(filter(Path.is_file, candidates), None)) is None:
+        return []
+    return [path for path in (main, default_override(main)) if path]
 
 
 def _existing(label: str) -> list[Path]:

@@ -76,4 +76,4 @@ def test_data_in_the_root_needs_a_backup():
 
 def test_compose_reads_no_variable_in_a_path():
     """It would mount the volume elsewhere."""
-    assert additions(remedy(['/a "$b"']))["services"]["db"]["volumes"] == ['db-a-b:/a "$$b"']
+    assert additions(remedy(['/a "$b"']))["services"]["db"]["volumes"] == ['db-a-b-:/a "$$b"']
