@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import lzma
 import os
 import shutil
 import subprocess
@@ -27,6 +28,14 @@ NO_LATE_WORK = "--wait=0.3s"
 DISRUPT = ("disrupt", "--through=LEDGER_URL", "--state=ledger=cat rows", NO_LATE_WORK)
 ORDER = ("sh", "suite/order.sh")
 """The client of the ledger, in a copy of `stored/0.4`. It charges twice if a reply is lost."""
+
+
+def unpack_copy(folder: Path, copy: Path) -> Path:
+    """Copy a stored folder, unpack the files that are packed with xz, and return the copy."""
+    shutil.copytree(folder, copy)
+    for packed in copy.rglob("*.xz"):
+        packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
+    return copy
 
 
 def system_variables() -> dict[str, str]:

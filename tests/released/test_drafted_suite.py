@@ -1,9 +1,10 @@
-"""The three files that `straybit init --file compose.yaml` of 0.7 to 0.9 wrote in `stored/`.
+"""The three files that `straybit init --file compose.yaml` of 0.7 to 0.10 wrote in `stored/`.
 
 In `0.9/redis-backup/`, the `#` before the drafted backup and its tests is removed.
 Its compose file has a BOM, CRLF, and services called `no` and `1.10`.
 """
 
+import json
 import os
 import re
 import shutil
@@ -14,6 +15,7 @@ from unittest.mock import Mock
 import pytest
 from drafting import with_images
 from programs import STORED
+from shapes import describe_json
 from user_project import Project
 
 from straybit.chaos.history.file import read_histories
@@ -29,6 +31,8 @@ TEST_COUNTS = {
     "0.9/redis-caller": 5,
     "0.9/redis-proxy": 5,
     "0.9/shop": 7,
+    "0.10/uploads": 7,
+    "0.10/uploads-writes": 8,
 }
 COMPOSES = ["fake_compose", pytest.param("docker_engine", marks=pytest.mark.docker)]
 CLIENT = 'REDISCLI_AUTH="$REDIS_PASSWORD" redis-cli -e -p 6379'
@@ -146,6 +150,15 @@ def test_a_backup_in_the_compose_file_is_read(description):
     assert description.callers["worker"].requests == {"db": ("read", "write")}
 
 
+@pytest.mark.parametrize("draft", ["0.10/uploads-writes"])
+def test_a_description_of_a_copy_is_read(description):
+    """It keeps the application's own data, and the commands of its visitor."""
+    assert description.copy is True
+    assert list(description.own_data) == ["web"]
+    assert description.prepare == {"visitor": "curl -fsS -d hello localhost:8000/files"}
+    assert description.read == {"visitor": 'curl "localhost:8000$WRITTEN"'}
+
+
 @pytest.fixture
 def run_drafted_test(docker_engine, project, monkeypatch):
     """Run one test of the suite in containers, and return the only history that it stores."""
@@ -155,14 +168,15 @@ def run_drafted_test(docker_engine, project, monkeypatch):
     with_images(compose_file.read_text())
     user = Project(project)
 
-    def _run(name):
-        assert "1 passed" in user.run(f"pytest chaos-tests/test_chaos.py::{name}")
+    def _run(name, *options):
+        command = ("pytest", f"chaos-tests/test_chaos.py::{name}", *options)
+        assert "1 passed" in user.run(" ".join(command))
         (stored,) = project.rglob("histories.ndjson")
         (history,) = read_histories(stored)
         return history
 
     yield _run
-    user.run("docker compose down --volumes --timeout=0")
+    user.run("docker compose down --volumes --rmi=local --timeout=0")
 
 
 @pytest.mark.docker
@@ -184,3 +198,17 @@ def test_a_suite_with_a_backup_and_a_caller_runs(project, run_drafted_test):
     backups.chmod(0o777)  # Redis runs as another user
     history = run_drafted_test("test_the_backup_restores")
     assert history.callers == ("1.10",)
+
+
+@pytest.mark.docker
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("draft", ["0.10/uploads-writes"])
+def test_a_suite_with_writes_runs_and_is_drafted_again(project, run_drafted_test):
+    """The drafted kill writes through the application, and `--data-json` keeps its keys."""
+    history = run_drafted_test("test_a_killed_service_loses_no_write", "--straybit-max-writes=150")
+    assert any(operation.node == "visitor" for operation in history.log if operation.is_ok)
+
+    (project / "chaos-tests/test_chaos.py").unlink()
+    Project(project).run("straybit init --file compose.yaml --data-json now.json")
+    then, now = (json.loads((project / name).read_bytes()) for name in ("init.json", "now.json"))
+    assert set(describe_json("init", then)) <= set(describe_json("init", now))

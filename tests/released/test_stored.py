@@ -14,7 +14,7 @@
 Since 0.4, the run is one of `flip-under-latency`, and `pytest/` also has a recovery.
 `test_stored_checks.py` and `test_stored_experiments.py` open what checks, `follow` and `disrupt` stored,
 `test_stored_runs.py` the runs of 0.7, `test_stored_drivers.py` those of 0.8,
-and `test_stored_suites.py` those of 0.9.
+`test_stored_suites.py` those of 0.9, and `test_stored_copies.py` those of 0.10.
 """
 
 import json

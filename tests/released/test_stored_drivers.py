@@ -14,12 +14,11 @@ The files are in `stored/0.8/`. The histories are packed with xz, and paths begi
 """
 
 import json
-import lzma
 import shutil
 
 import pytest
 from msgspec.structs import replace
-from programs import STORED
+from programs import STORED, unpack_copy
 from shapes import lacking
 from stored_histories import dropped_from
 from straybit.trial import history_file, record
@@ -38,13 +37,7 @@ def read(path):
 @pytest.fixture
 def unpack(tmp_path):
     """Copy a run to `tmp_path`, and return the path of its unpacked histories."""
-
-    def _unpack(folder):
-        path = shutil.copytree(THEN / folder, tmp_path / folder) / "histories.ndjson"
-        path.write_bytes(lzma.decompress(path.with_suffix(".ndjson.xz").read_bytes()))
-        return path
-
-    return _unpack
+    return lambda folder: unpack_copy(THEN / folder, tmp_path / folder) / "histories.ndjson"
 
 
 @pytest.mark.parametrize("folder", RUNS)

@@ -18,11 +18,10 @@ The files are in `stored/0.9/`. The histories are packed with xz, and paths begi
 """
 
 import json
-import lzma
 import shutil
 
 import pytest
-from programs import STORED
+from programs import STORED, unpack_copy
 from shapes import describe_json, lacking
 from stored_histories import dropped_from
 from straybit.trial import history_file, record
@@ -62,14 +61,7 @@ def judge_run(folder):
 @pytest.fixture
 def unpack(tmp_path):
     """Copy a folder to `tmp_path`, unpack its histories, and return the copy."""
-
-    def _unpack(folder):
-        copy = shutil.copytree(THEN / folder, tmp_path / folder)
-        for packed in copy.rglob("*.xz"):
-            packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
-        return copy
-
-    return _unpack
+    return lambda folder: unpack_copy(THEN / folder, tmp_path / folder)
 
 
 @pytest.mark.parametrize(("folder", "exit_code"), EXIT_CODES.items())
