@@ -10,6 +10,7 @@ from tests.stores.etcd.gateways import etcd, gateways, leader_first  # noqa: F40
 
 from straybit import Isolate, Kill, Pause, Storm
 from straybit.chaos.checkers.keys.promises import check_linearizability
+from straybit.chaos.history.operations import DataModel
 from straybit.chaos.storm.coverage import describe_storm
 
 
@@ -32,7 +33,7 @@ def test_etcd_is_linearizable_in_ten_faults(etcd, gateways, loop_count):  # noqa
                 trial.expect_available(within_s=30)
                 trial.watch(3)
             trial.expect_linearizable()
-            assert not trial.history.hot_keys[0].left_out
+            assert not trial.history.layouts_of(DataModel.MIXED)[0].left_out
             print(trial.summary, check_linearizability(trial.history))
 
 

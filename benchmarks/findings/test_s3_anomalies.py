@@ -11,6 +11,7 @@ from store_clusters import cluster_in, copy_example, describe
 from straybit import Kill
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.checkers.keys.promises import check_promises
+from straybit.chaos.history.operations import DataModel
 
 MAX_TRIALS = 8
 INTERRUPTED_OVERWRITE = Path(__file__).with_name("interrupted_overwrite.py")
@@ -36,7 +37,7 @@ def test_garage_lists_deleted_objects_and_ignores_conditions(project):
     copy_example(project, "garage")
     with cluster_in(project) as cluster:
         trial = find(cluster, [r"LIST .* found v\d+, although the DELETE"], Kill("storage-1"))
-    assert trial.history.hot_keys[0].left_out == {
+    assert trial.history.layouts_of(DataModel.MIXED)[0].left_out == {
         "If-Match": "the store ignores it",
         "If-None-Match": "the store ignores it",
     }

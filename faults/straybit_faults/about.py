@@ -202,7 +202,3 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     def remedy_for(self, kind: str) -> str:
         """Return what would notice damage in a message of this kind."""
         return self.remedies.get(kind, self.remedy)
-
-
-About = ProtocolInfo
-"""The name in version 0.3."""

@@ -17,7 +17,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping
 from enum import StrEnum
 from functools import cached_property
-from importlib import import_module
 from typing import Any, Protocol
 
 import msgspec
@@ -375,11 +374,3 @@ class BaseWire:
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         """See `Wire`."""
         raise NotImplementedError("a wire needs fields")
-
-
-def __getattr__(name: str) -> object:
-    """Find a name that only earlier wires import."""
-    events = {} if name.startswith("__") else import_module("straybit_faults.released").EVENTS
-    if name in events:
-        return events[name]
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from straybit.compat.modules import install
 from straybit.exports import MODULE_OF
 
 if TYPE_CHECKING:
@@ -101,8 +100,6 @@ __all__ = [
     "stepped",
 ]
 
-install()
-
 
 def __getattr__(name: str) -> object:
     """Import names lazily, because the plugin imports this package in every pytest run."""
@@ -111,7 +108,4 @@ def __getattr__(name: str) -> object:
     if name not in MODULE_OF:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
-    from straybit.compat.classes import attach  # noqa: PLC0415 - see the docstring
-
-    attach()
     return getattr(import_module(MODULE_OF[name]), name)

@@ -14,7 +14,6 @@ from itertools import pairwise
 import msgspec
 
 from straybit.chaos.trial.target_view import TargetView
-from straybit.compat.modules import finder_of
 from straybit.target import Answer, System, Target
 from straybit.targets.effects import find_unreported
 from straybit.targets.start import start_fork_server, start_target
@@ -37,9 +36,6 @@ RANDOM_ROUNDS = 100
 """How often `check_wire` cuts a sample into random pieces, and tries random noise."""
 MAX_OFFSETS = 1_000
 """A sample is cut and damaged at each of its first offsets, up to this many."""
-
-__getattr__ = finder_of(__name__)
-__all__ += ["Clusters", "Trials"]  # noqa: F822 - names of 0.1, which `__getattr__` finds
 
 
 class Stream:

@@ -16,9 +16,8 @@ import time
 import pytest
 from linearizable import History
 
-from straybit.chaos.faults.host_faults import BitRot, Kill, Pause
+from straybit.chaos.faults.host_faults import Kill, Pause
 from straybit.chaos.workload.s3_clients import S3
-from straybit.compat.hosts import apply_fault, heal
 from straybit.search.ledger import digest
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.probe import wait_steady
@@ -133,9 +132,14 @@ class Storm(threading.Thread):
             self.rot(rotten)
         kind, duration_s = ((Kill, DOWN_S), (Pause, PAUSED_S))[sum(self.faults.values()) % 2]
         self.faults[kind] += 1
-        apply_fault(self.cluster, kind(victim))
+        cluster = self.cluster
+        begin, end = {
+            Kill: (cluster.kill, cluster.restart),
+            Pause: (cluster.pause, cluster.unpause),
+        }[kind]
+        begin(victim)
         self.ended.wait(duration_s)
-        heal(self.cluster, kind(victim))
+        end(victim)
 
     def rot(self, name):
         objects = [o for o in self.cluster.control(name).objects() if o.bucket == BUCKET and o.size]
@@ -144,7 +148,7 @@ class Storm(threading.Thread):
             bit = self.random.randrange(8 * aim.size)
             try:
                 self.receipts.append(
-                    apply_fault(self.cluster, BitRot(name, BUCKET, aim.key, bit // 8, bit % 8))
+                    self.cluster.control(name).rot(BUCKET, aim.key, *divmod(bit, 8))
                 )
             except ControlError:
                 return  # overwritten or in quarantine in between

@@ -7,6 +7,7 @@ from contextlib import nullcontext
 import pytest
 
 from straybit import Kill, TrialFailed
+from straybit.chaos.history.operations import DataModel
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.connections.keys import Deleter, KeyConnection, Lister
 from straybit.chaos.workload.connections.store import Store
@@ -90,4 +91,4 @@ def test_listings_that_begin_to_lag_are_left_out(simulated, store):
     store.list_sizes = lambda _: {}
     with simulated.trial(workload="mixed") as trial:
         pass
-    assert list(trial.history.hot_keys[0].left_out) == ["LIST"]
+    assert list(trial.history.layouts_of(DataModel.MIXED)[0].left_out) == ["LIST"]

@@ -12,7 +12,7 @@ from straybit.chaos.checkers.keys.promises import check_promises
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
-from straybit.chaos.history.operations import Origin
+from straybit.chaos.history.operations import DataModel, Origin
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.connections.connection import Connection
 
@@ -321,7 +321,10 @@ class TestTheTryout:
         nodes[2].peers = nodes[2:]
         with mixed() as trial:
             trial.expect_linearizable()
-        assert [layout.readers for layout in trial.history.hot_keys] == [NODES[:2], NODES[2:]]
+        assert [layout.readers for layout in trial.history.layouts_of(DataModel.MIXED)] == [
+            NODES[:2],
+            NODES[2:],
+        ]
 
     def test_the_limit_of_writes_applies(self, simulated, nodes):
         """The test says so."""

@@ -8,7 +8,7 @@ import pytest
 from straybit import InvalidTrial, Isolate, Kill, Pause, Step, Storm, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.checkers.ledger import store_logs
-from straybit.chaos.history.operations import Put, TrialStage
+from straybit.chaos.history.operations import DataModel, Put, TrialStage
 from straybit.chaos.storm.coverage import describe_storm
 from straybit.chaos.workload import archive
 from straybit.chaos.workload.connections.client import ClientConnection
@@ -50,7 +50,11 @@ def test_a_round_seeds_nothing_and_reads_only_what_is_new(simulated, mixed_nodes
     histories = histories_of(play(simulated, Storm(plan=KILL, rounds=12)))
     early, late = (sum(len(one.log) for one in part) for part in (histories[2:5], histories[10:13]))
     assert late < 1.3 * early
-    new = [one for one in histories[5].log if one.invoked > histories[5].stores[0].first_event]
+    new = [
+        one
+        for one in histories[5].log
+        if one.invoked > histories[5].layouts_of(DataModel.ONCE)[0].first_event
+    ]
     assert sum(one.stage is TrialStage.BASELINE for one in new) == len(NODES)
 
 
@@ -65,7 +69,7 @@ def test_each_write_is_owed_in_the_last_round(simulated):
     puts = {one.invoked: one for history in (*histories, last) for one in history.log}
     puts = [one for one in puts.values() if isinstance(one.request, Put)]
     assert all(put.is_ok for put in puts)
-    assert last.stores[0].swept + len(store_logs(last)[0].promised) >= len(puts)
+    assert last.layouts_of(DataModel.ONCE)[0].swept + len(store_logs(last)[0].promised) >= len(puts)
 
 
 @pytest.mark.parametrize("kinds", [IDS, {Kind.PUT, Kind.GET}], ids=["listed", "one by one"])

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from straybit import Compose, InvalidTrial, Isolate, Kill, PacketLoss
+from straybit.chaos.checkers.ledger import store_logs
 from straybit.targets.reference.clusters import Clusters
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -40,7 +41,7 @@ def test_replication_that_retries_passes(cluster):
     trial = hold(cluster, LOSS)
     trial.expect_outcome("MASKED")
     assert trial.history.faults[0].receipts[0].startswith("packets that were dropped: ")
-    assert trial.history.data[0].acknowledged
+    assert any(write.is_ok for write in store_logs(trial.history)[0].writes)
 
 
 def test_a_loss_that_drops_nothing_has_no_verdict(cluster):

@@ -6,6 +6,7 @@ from straybit import Kill, Storm, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.history.operations import DataModel
 from straybit.chaos.workload.connections.client import ClientConnection
 from straybit.chaos.workload.connections.connection import Kind, LeaderQuery
 from straybit.chaos.workload.connections.store import Store
@@ -55,7 +56,9 @@ def test_each_store_has_its_own_replicas(cluster, nodes):
     """None is reported as not checked."""
     with describe(cluster, nodes), cluster.trial(Kill("gossip-1")) as trial:
         pass
-    replicas = {layout.name: list(layout.replicas) for layout in trial.history.stores}
+    replicas = {
+        layout.name: list(layout.replicas) for layout in trial.history.layouts_of(DataModel.ONCE)
+    }
     assert replicas == GROUPS
     assert describe_data(trial.history).endswith("intact, read through 4 nodes")
 
@@ -116,7 +119,9 @@ def test_a_client_replaces_the_commands_of_its_node_only_if_it_says_so(cluster, 
         before = len(nodes["gossip-4"].data)
         with with_workload(cluster, clients), cluster.trial() as trial:
             pass
-        return [store.name for store in trial.history.stores], len(nodes["gossip-4"].data) > before
+        return [store.name for store in trial.history.layouts_of(DataModel.ONCE)], len(
+            nodes["gossip-4"].data
+        ) > before
 
     assert stores_and_new_commands() == ([*GROUPS, "straybit_clients of postgres"], True)
     Client.replaces_commands = True

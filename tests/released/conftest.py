@@ -1,4 +1,4 @@
-"""What the tests of earlier programs share."""
+"""What the tests of stored files and of the manual's promises share."""
 
 import sys
 from contextlib import closing

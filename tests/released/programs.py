@@ -17,6 +17,7 @@ Case = TypeVar("Case")
 Result = TypeVar("Result")
 
 STORED = Path(__file__).parent / "stored"
+EXAMPLES = Path(__file__).parents[2] / "examples"
 STRAYBIT = (sys.executable, "-c", "from straybit.cli import main; main()")
 
 DEPOSIT = ("python", "-S", "bank.py")
@@ -47,7 +48,7 @@ def system_variables() -> dict[str, str]:
     )  # a plugin of pytest, which wants to import it first
 
     folders = (Path(sys.executable).parent, Path(get_binary_path()).parent, os.environ["PATH"])
-    modules = f"{STORED}{os.pathsep}{STORED.parent}"
+    modules = f"{EXAMPLES}{os.pathsep}{STORED.parent}"
     return {"PATH": os.pathsep.join(map(str, folders)), "PYTHONPATH": modules}
 
 

@@ -1,4 +1,4 @@
-"""The system of `stored/valkey_pair.py`, with a shorter budget."""
+"""The system of `examples/valkey_pair.py`, with a shorter budget."""
 
 from valkey_pair import ValkeyPair
 

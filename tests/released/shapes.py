@@ -1,11 +1,8 @@
-"""Facts about the shape of what straybit writes: keys and types of JSON, and elements of XML."""
+"""Facts about the shape of what straybit writes: the keys and types of JSON."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
-from pathlib import Path
-from xml.etree import ElementTree
 
 TYPE_NAMES = {
     bool: "a boolean",
@@ -47,19 +44,6 @@ def describe_json(name: str, value: object) -> Iterator[str]:
             continue
         for place, column in enumerate(table["columns"], 1):
             yield f"{name} table {table['name']!r} has {column!r} in place {place}"
-
-
-def describe_file(name: str, path: Path) -> Iterator[str]:
-    """Yield facts about a file that programs read. Files for people have none."""
-    if path.suffix == ".json":
-        yield from describe_json(name, json.loads(path.read_bytes()))
-    elif path.name == "journal.ndjson":
-        for event in map(json.loads, path.read_text().splitlines()):
-            yield from keys_of(f"{name} {event['event']}", event)
-    elif path.name == "junit.xml":
-        for element in ElementTree.parse(path).iter():
-            yield f"{name} has <{element.tag}>"
-            yield from (f"{name} <{element.tag}> has {attribute}" for attribute in element.attrib)
 
 
 def lacking(then: object, now: object, path: str = "") -> list[str]:

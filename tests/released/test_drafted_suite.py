@@ -197,7 +197,7 @@ def test_a_suite_with_a_backup_and_a_caller_runs(project, run_drafted_test):
     backups.mkdir()
     backups.chmod(0o777)  # Redis runs as another user
     history = run_drafted_test("test_the_backup_restores")
-    assert history.callers == ("1.10",)
+    assert history.dependents == ("1.10",)
 
 
 @pytest.mark.docker

@@ -1,4 +1,4 @@
-"""The clients that `cluster.s3` returned in 0.3."""
+"""The clients that `cluster.s3` returns."""
 
 PROGRAM = """
 import hashlib

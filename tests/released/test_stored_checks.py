@@ -101,7 +101,7 @@ def test_the_command_that_repeats_a_finding_of_a_command_still_works():
 
 
 def test_the_command_that_repeats_a_finding_of_a_system_still_works():
-    """A subclass of `Replicated` that was written for 0.3 stores the same wrong value again."""
+    """The example's subclass of `Replicated` stores the same wrong value again."""
     (finding,) = (
         trial
         for trial in read(STORED / "0.3/system/result.json")["trials"]

@@ -1,4 +1,4 @@
-"""The map and the snapshot that 0.6 stored for a compose cluster still open."""
+"""The histories, the map and the snapshot that 0.6 stored for a compose cluster still open."""
 
 import json
 import shutil
@@ -8,12 +8,25 @@ import pytest
 from programs import STORED
 
 from straybit.backends.containers.engine import Engine
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.history.file import read_histories
 from straybit.search.checksum_map.gate import read_baseline
 from straybit.targets.compose.disks.snapshot import VolumeSnapshot
 from straybit_faults.disk.snapshot import FolderSnapshot
 
 SNAPSHOT = STORED / "0.6/snapshot"
 VOLUMES = ["PROJECT_one", "PROJECT_two"]
+
+
+def test_each_history_is_judged_as_before():
+    """Trials keep their outcomes, and the audit still shows the lost writes."""
+    run = STORED / "0.6/pytest"
+    histories = list(read_histories(run / "histories.ndjson"))
+    trials = json.loads((run / "result.json").read_text())["trials"]
+    outcomes = [judge_history(history).outcome for history in histories]
+    assert outcomes == [trial["outcome"] for trial in trials]
+    assert any(TrialFindings(history).has_lost_writes for history in histories)
 
 
 def test_a_snapshot_is_found_by_its_labels():

@@ -17,14 +17,12 @@ import json
 import shutil
 
 import pytest
-from msgspec.structs import replace
 from programs import STORED, unpack_copy
 from shapes import lacking
 from stored_histories import dropped_from
-from straybit.trial import history_file, record
 
 from straybit.chaos.checkers.record import judge_history
-from straybit.chaos.history.file import append_histories, read_histories
+from straybit.chaos.history.file import read_histories
 
 THEN = STORED / "0.8"
 RUNS = ["pytest-driver", "pytest-roll", "pytest-storm", "pytest-lost", "pytest-nats"]
@@ -51,17 +49,15 @@ def test_the_journal_gives_the_same_result(folder, straybit, tmp_path):
 
 @pytest.mark.parametrize("folder", RUNS)
 def test_each_history_is_judged_as_before(folder, unpack):
-    """Trials and rounds keep their outcomes, and the functions of 0.6 give the same records."""
+    """Trials and rounds keep their outcomes."""
     result = read(THEN / folder / "result.json")
     rounds = [
         round_ for test in result["tests"] for storm in test["storms"] for round_ in storm["rounds"]
     ]
     assert all(round_["verdict"] == "passed" for round_ in rounds)
     expected = [trial["outcome"] for trial in result["trials"]] + ["MASKED"] * len(rounds)
-    path = unpack(folder)
-    records = list(map(judge_history, read_histories(path)))
-    assert [judged.outcome for judged in records] == expected
-    assert list(map(record.judge_history, history_file.read_histories(path))) == records
+    histories = read_histories(unpack(folder))
+    assert [judge_history(history).outcome for history in histories] == expected
 
 
 @pytest.mark.parametrize("folder", RUNS)
@@ -69,32 +65,6 @@ def test_no_part_of_a_history_is_dropped(folder, unpack):
     """The reader ignores unknown keys, so a key that is renamed needs a conversion."""
     path = unpack(folder)
     assert dropped_from(path) == []
-
-
-def test_the_functions_of_0_6_find_lost_messages(unpack, tmp_path):
-    """That also holds after a program has left other records out."""
-    (history,) = read_histories(unpack("pytest-nats"))
-    lost = next(operation.key for operation in history.log if operation.key and operation.is_ok)
-
-    def without_lost(operation):
-        kept = tuple(message for message in operation.messages if message.key != lost)
-        return operation if operation.key else replace(operation, messages=kept)
-
-    damaged = replace(history, log=list(map(without_lost, history.log)))
-    append_histories(tmp_path / "damaged.ndjson", [damaged])
-    (converted,) = history_file.read_histories(tmp_path / "damaged.ndjson")
-    expected = judge_history(damaged)
-    assert expected.outcome == "SILENT"
-    assert record.judge_history(converted) == expected
-    edited = replace(converted, log=converted.log[:-1])
-    assert record.judge_history(edited).outcome == "SILENT"
-
-
-def test_a_program_for_0_6_can_leave_the_lost_writes_out(unpack):
-    """What it removes from `data` is not judged."""
-    *_, history = history_file.read_histories(unpack("pytest-lost"))
-    assert record.judge_history(history).outcome == "SILENT"
-    assert record.judge_history(replace(history, data=[])).outcome == "MASKED"
 
 
 def test_two_stored_runs_are_compared_as_before(straybit, unpack):

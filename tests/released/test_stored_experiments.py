@@ -32,9 +32,10 @@ from programs import (
     together,
 )
 from shapes import describe_json
-from straybit.disrupt.history import DisruptHistory
-from straybit.disrupt.rules import rulings
-from straybit.follow.history.replay import judge_history
+
+from straybit.apps.disrupt.history import DisruptHistory
+from straybit.apps.disrupt.rules import rulings
+from straybit.apps.follow.history.replay import judge_history
 
 SUITE = STORED / "0.4/suite"
 VERSIONS = ("0.4", "0.5")

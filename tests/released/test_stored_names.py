@@ -4,11 +4,11 @@ The expected names are those that the wires of 0.3 give to the same bytes.
 """
 
 import pytest
-from straybit.capture.candidates import planned_flips_of
-from straybit.capture.messages import TrafficReader, is_setup
-from straybit.capture.recording import record
-from straybit.check.baseline import read_baseline
 
+from straybit.apps.scan.baseline import read_baseline
+from straybit.engine.capture.candidates import planned_flips_of
+from straybit.engine.capture.messages import TrafficReader, is_setup
+from straybit.engine.capture.recording import record
 from straybit_faults.flip import Flip
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction

@@ -19,7 +19,6 @@ import pytest
 from programs import STORED
 from shapes import lacking
 from stored_histories import dropped_from
-from straybit.trial import history_file, record
 
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.file import read_histories
@@ -49,7 +48,7 @@ def test_the_journal_gives_the_same_result(folder, exit_code, straybit, tmp_path
 
 @pytest.mark.parametrize("folder", RUNS_WITH_HISTORIES)
 def test_each_history_is_judged_as_before(folder):
-    """Trials and rounds keep their outcomes, also with the functions that 0.6 documented."""
+    """Trials and rounds keep their outcomes."""
     result = read(THEN / folder / "result.json")
     storms = [storm for test in result["tests"] for storm in test["storms"]]
     rounds = [round_ for storm in storms for round_ in storm["rounds"]]
@@ -57,8 +56,6 @@ def test_each_history_is_judged_as_before(folder):
     expected += [ROUND_OUTCOMES[round_["verdict"]] for round_ in rounds]
     path = THEN / folder / "histories.ndjson"
     assert [judge_history(history).outcome for history in read_histories(path)] == expected
-    converted = history_file.read_histories(path)
-    assert [record.judge_history(history).outcome for history in converted] == expected
 
 
 @pytest.mark.parametrize("folder", RUNS_WITH_HISTORIES)

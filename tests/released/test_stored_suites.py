@@ -24,7 +24,6 @@ import pytest
 from programs import STORED, unpack_copy
 from shapes import describe_json, lacking
 from stored_histories import dropped_from
-from straybit.trial import history_file, record
 
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.file import read_histories
@@ -75,12 +74,9 @@ def test_the_journal_gives_the_same_result(folder, exit_code, straybit, tmp_path
 
 @pytest.mark.parametrize("folder", RUNS_WITH_HISTORIES)
 def test_each_history_is_judged_as_before(folder, unpack):
-    """Trials keep their outcomes, also with the functions that 0.6 documented."""
+    """Trials keep their outcomes."""
     expected = outcomes_of(read(THEN / folder / "result.json"))
-    run = unpack(folder)
-    assert judge_run(run) == expected
-    converted = history_file.read_histories(run / "histories.ndjson")
-    assert [record.judge_history(history).outcome for history in converted] == expected
+    assert judge_run(unpack(folder)) == expected
 
 
 @pytest.mark.parametrize("folder", RUNS_WITH_HISTORIES)

@@ -14,7 +14,6 @@ import pytest
 
 import straybit
 from straybit.chaos.workload.catalog import WORKLOADS
-from straybit.compat.modules import MOVED, MOVED_PACKAGES
 from straybit.exports import MODULE_OF
 
 ROOT = Path(__file__).parents[2]
@@ -108,22 +107,9 @@ LAYERS = (
     ("search", "apps", "apps.application"),
     FRONT_DOORS,
     ("cli", "pytest_plugin", "testing", ""),
-    ("compat",),
 )
 """The layers of `harness/straybit`, lowest first. Imports point down, or stay in their layer."""
 RANKS = {part: rank for rank, parts in enumerate(LAYERS) for part in parts}
-SWITCHES_COMPAT_ON = {
-    # It installs the old import paths, and extends the classes before it hands out a name.
-    "straybit": {"straybit.compat.modules", "straybit.compat.classes"},
-    # A test may use only fixtures, and `straybit_workload` may be traffic for 0.1.
-    "straybit.pytest_plugin.starting": {"straybit.compat.classes", "straybit.compat.own_traffic"},
-    # 0.1 had other names at this path. Python finds the file, and never asks for an old path.
-    "straybit.testing": {"straybit.compat.modules"},
-}
-"""The only imports of `compat`, by the modules through which a user's program enters.
-
-The readers of old files need no exception: they are in `old_files`, a low layer of the core.
-"""
 
 
 def modules_of(package: str) -> dict[str, Path]:
@@ -164,8 +150,6 @@ def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
     found = set()
     for name in imports(source):
         imported = name if name in modules else name.rpartition(".")[0]
-        if imported in SWITCHES_COMPAT_ON.get(module, ()):
-            continue
         if imported in modules and RANKS[part_of(imported)] > rank:
             found.add(f"{module} {imported}")
         if imported in modules and is_other_front_door(module, imported):
@@ -391,81 +375,11 @@ def test_an_import_of_a_single_store_is_found(source):
     assert imports_from(store_folders(), {"planted": source})
 
 
-def hidden_ways_to_compat(source: str, modules: Collection[str]) -> set[str]:
-    """What leads to `compat` unseen by `upwards`: strings, relative imports and old paths."""
-    old_paths = tuple(f"{path}." for path in {*MOVED, *MOVED_PACKAGES} if path not in modules)
-    found = {name for name in imports(source) if f"{name}.".startswith(old_paths)}
-    if "compat" not in source and "import_module" not in source:
-        return found  # most modules, which saves parsing them again
-    for node in ast.walk(ast.parse(source)):
-        match node:
-            case ast.Constant(value=str(text)):
-                is_in_compat = re.fullmatch(r"([\w.]*\.)?compat([.:][\w.:]*)?", text)
-                if is_in_compat or f"{text}.".startswith(old_paths):
-                    found.add(text)
-            case ast.ImportFrom(level=level) if level and "compat" in ast.unparse(node):
-                found.add(ast.unparse(node))
-    return found
-
-
-def test_the_core_has_no_hidden_way_to_compat():
-    """Not even the modules that switch it on may name it in a string."""
-    modules = modules_of("straybit")
-    found = {
-        name: hidden_ways_to_compat(path.read_text(), modules)
-        for name, path in modules.items()
-        if part_of(name) != "compat"
-    }
-    assert {name: ways for name, ways in found.items() if ways} == {}
-
-
-@pytest.mark.parametrize(
-    "module", ["chaos.cluster", "old_files.histories", "cli.replay", "pytest_plugin", "testing"]
-)
-def test_an_import_of_compat_is_found(module):
-    """It is above every other layer, and an exception allows only the modules that it lists."""
-    source = "def f():\n    from straybit.compat.hosts import heal"
-    found = upwards(f"straybit.{module}", source, modules_of("straybit"))
-    assert found == {f"straybit.{module} straybit.compat.hosts"}
-
-
-@pytest.mark.parametrize(
-    "source",
-    [
-        'import_module("straybit.compat.histories")',
-        'import_module(".compat.histories", "straybit")',
-        'import_module(f"straybit.compat.{name}")',
-        'PATH = "straybit.compat.hosts:heal"',
-        "from ..compat import histories",
-        "from straybit.traffic import traffic_for",
-        'import_module("straybit.trial.history")',
-    ],
-)
-def test_a_hidden_way_to_compat_is_found(source):
-    """The rule cannot be dodged by another way to import."""
-    assert hidden_ways_to_compat(source, modules_of("straybit"))
-
-
-def test_every_exception_for_compat_is_needed():
-    """An exception goes when its import does."""
-    modules = modules_of("straybit")
-    for module, allowed in SWITCHES_COMPAT_ON.items():
-        imported = {name.rpartition(".")[0] for name in imports(modules[module].read_text())}
-        assert allowed <= imported
-
-
-def test_compat_shows_its_imports():
-    """Only the table of old paths imports by name, so the check for circles sees the others."""
-    sources = {name: path.read_text() for name, path in modules_of("straybit").items()}
-    by_name = {name for name, source in sources.items() if "import_module" in source}
-    assert {name for name in by_name if part_of(name) == "compat"} == {"straybit.compat.modules"}
-
-
 def test_importing_the_package_loads_nothing_of_the_core():
     """Every pytest run of every user imports it."""
     script = "import sys, straybit; print(*sorted(m for m in sys.modules if 'straybit.' in m))"
     loaded = subprocess.check_output([sys.executable, "-c", script], text=True).split()
-    assert loaded == ["straybit.compat", "straybit.compat.modules", "straybit.exports"]
+    assert loaded == ["straybit.exports"]
 
 
 def test_a_stray_import_is_found():

@@ -11,11 +11,11 @@ RELEASED_TWICE = {"Part", "Trial"}
 
 
 def exporting_modules():
-    """Yield the modules that have `__all__`, except those that imitate earlier releases."""
+    """Yield the modules that have `__all__`."""
     for top in ("faults", "harness", "nodes"):
         for path in sorted((ROOT / top).rglob("*.py")):
             parts = path.relative_to(ROOT / top).with_suffix("").parts
-            if "\n__all__ = " in path.read_text() and not {"compat", "released"} & set(parts):
+            if "\n__all__ = " in path.read_text():
                 yield importlib.import_module(".".join(parts).removesuffix(".__init__"))
 
 

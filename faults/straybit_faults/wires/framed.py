@@ -23,13 +23,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from math import inf
-from typing import Any, Literal
+from typing import Literal
 
 import google_crc32c
 
 from straybit_faults.about import ProtocolInfo
 from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
-from straybit_faults.released import FixedFrames
 from straybit_faults.wire import (
     BaseParser,
     BaseWire,
@@ -115,12 +114,6 @@ class Framed(BaseWire):
     renamed: Mapping[str, str | Sequence[str]] = field(default_factory=dict)
     about: ProtocolInfo = field(default_factory=ProtocolInfo)
     greeting: bytes = b""
-
-    def __new__(cls, /, *args: Any, **options: Any) -> Any:  # noqa: ANN401, D102 - see `FixedFrames`
-        if "parts" not in options:
-            return super().__new__(cls)
-        sealed = cls(options["name"], Frames(), checksum=options.pop("checksum", None))
-        return FixedFrames(reseal=sealed.reseal, **options)
 
     def __post_init__(self) -> None:
         self.setup = frozenset(self.setup)

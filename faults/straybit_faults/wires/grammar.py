@@ -7,12 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Literal, Protocol
+from typing import Literal, Protocol
 
 import msgspec
 
 from straybit_faults.numbers import Form
-from straybit_faults.released import fixed_part
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 
 
@@ -41,9 +40,6 @@ class Part:
     nullable: bool | None = None
     form: Form | None = None
     inside: Callable[[bytes], Iterator[Field]] | None = None
-
-    def __new__(cls, /, *args: Any, **options: Any) -> Any:  # noqa: ANN401, D102 - see `fixed_part`
-        return fixed_part(args, options) or super().__new__(cls)
 
     @property
     def bits(self) -> int | None:

@@ -12,7 +12,6 @@ from functools import cache
 from importlib.metadata import EntryPoint, entry_points
 
 from straybit_faults.names import suggest_alternatives
-from straybit_faults.released import adapt_wire
 from straybit_faults.wire import BaseWire, Wire
 from straybit_faults.wires.adapters import complete_wire, unwrap
 
@@ -108,7 +107,7 @@ def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
 
 def _load(entry: EntryPoint) -> BaseWire:
     try:
-        wire: Wire = adapt_wire(entry.load())
+        wire: Wire = entry.load()
         completed = complete_wire(wire)
         re.compile(completed.opening)
         re.compile(completed.greeting)

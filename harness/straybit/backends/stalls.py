@@ -100,11 +100,6 @@ class HostWatch:
             self._pinger.join(MAX_PING_S)
 
     @property
-    def stalled(self) -> bool:
-        """Whether the machine stalled for too long."""
-        return self.late_s > self.stall_s
-
-    @property
     def excuse(self) -> str:
         """A description of a stall or load that could explain a delay; empty if there was none."""
         if self.late_s > self.stall_s:

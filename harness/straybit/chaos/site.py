@@ -145,9 +145,6 @@ class Site:
         return find_follower(store, self.clock, skip=others.union(cut_off))
 
 
-FaultSite = Site  # its name in version 0.6
-
-
 @runtime_checkable
 class FaultValue(Protocol):
     """A value that any number of tests can pass to `cluster.trial`, such as `Isolate("eu")`."""

@@ -109,8 +109,6 @@ from straybit.targets.start import find_target
     metavar="MAP",
     help="Fail only for dangerous bits that this map.json does not list.",
 )
-# Version 0.1 documented this. It writes the map and the database again, and runs no trial.
-@click.option("--rebuild", type=click.Path(path_type=Path), hidden=True)
 @out_option
 @json_option
 def command(
@@ -130,7 +128,6 @@ def command(
     time_s: float | None,
     resume: Path | None,
     baseline: Path | None,
-    rebuild: Path | None,
     out: Path | None,
     as_json: bool,
 ) -> None:
@@ -147,11 +144,10 @@ def command(
     """
     with one_line():
         baseline_map = None if baseline is None else read_map(baseline)
-        stop = Stop(within_s=0.0) if rebuild else read_stop(stops, time_s)
-        if folder := resume or rebuild:
+        stop = read_stop(stops, time_s)
+        if resume:
+            folder = resume
             store = read_campaign(folder)
-            if rebuild and baseline_map is None:
-                baseline_map = store.baseline
         else:
             selector = _choose_message(census_of, sample_of)
             check_provoke(provoke, target)
@@ -186,7 +182,7 @@ def command(
             closing(open_executor(lanes, scheduler)) as executor,
             _show_progress(as_json=as_json) as progress,
         ):
-            if store.done < len(store.plan.flips) and not rebuild:
+            if store.done < len(store.plan.flips):
                 play_baseline_runs(store.plan, executor, store.backend)
             tally = conduct(
                 store,

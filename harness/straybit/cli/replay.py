@@ -54,12 +54,9 @@ _RUN_OPTIONS = (*_CLUSTER_OPTIONS, "seed", "backend", "budgets")
 @option(
     "--target",
     metavar="FILE|MODULE:ATTR",
-    callback=lambda _, __, name: None if name == "reference" else name,  # the default's name in 0.1
     help="Your compose file or system [default: the reference cluster].",
 )
 @provoke_option
-# Version 0.1 had this option, with only this value.
-@click.option("--scenario", type=click.Choice(["single"]), hidden=True, expose_value=False)
 @option(
     "--stepped",
     is_flag=True,

@@ -37,7 +37,7 @@ class TrialHistory(records.TrialHistory, kw_only=True):
     data: list[StoreHistory] = msgspec.field(default_factory=list)
 
 
-def shared_members(store: StoreLayout | StoreHistory) -> dict[str, Any]:
+def _shared_members(store: StoreHistory) -> dict[str, Any]:
     """Return the members that both formats of a store have."""
     names = set(StoreLayout.__struct_fields__) & set(StoreHistory.__struct_fields__)
     return {name: getattr(store, name) for name in names}
@@ -51,7 +51,7 @@ def upgraded(history: records.TrialHistory) -> records.TrialHistory:
     log = list(history.log)
     stores: list[StoreLayout] = []
     for store in history.data:
-        layout = StoreLayout(**shared_members(store))
+        layout = StoreLayout(**_shared_members(store))
         if any(other.name == layout.name for other in stores):
             layout.name += f" {len(stores) + 1}"
         stores.append(layout)

@@ -45,11 +45,6 @@ class DataRead(msgspec.Struct, frozen=True, omit_defaults=True):
     unread: tuple[str, ...] = ()
     error: str = ""
 
-    @property
-    def is_complete(self) -> bool:
-        """Whether it showed every key with its value."""
-        return not (self.missing or self.changed or self.unread)
-
 
 class StoreHistory(msgspec.Struct, kw_only=True):
     """The operations on one store during one trial."""
@@ -79,8 +74,3 @@ class StoreHistory(msgspec.Struct, kw_only=True):
     why_stopped: str = ""
     """Why the steady writes ended early, at the time `stopped_at`."""
     stopped_at: float = 0.0
-
-    @property
-    def acknowledged(self) -> list[DataWrite]:
-        """The trial's own writes that must be there."""
-        return [write for write in self.writes if write.is_acknowledged]

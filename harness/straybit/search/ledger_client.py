@@ -45,12 +45,9 @@ class LedgerClient:
             self._ledger.refuse(write)
         return reply
 
-    def get(self, key: str, *, may_lag: bool = False) -> Stored:
-        """Read an object, and judge it by the writes that were acknowledged when the read began.
-
-        With `may_lag`, any earlier value is right, too, and so is a missing object.
-        """
-        since = 0 if may_lag else self._ledger.mark()
+    def get(self, key: str) -> Stored:
+        """Read an object, and judge it by the writes that were acknowledged when the read began."""
+        since = self._ledger.mark()
         reply = self._s3.get(self._bucket, key)
         if reply.ok:
             verdict = self._ledger.check(key, reply.body, since)

@@ -9,6 +9,7 @@ import pytest
 from straybit import Compose, Kill, TrialFailed
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import DataModel
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.workload.once import survey
 from straybit.targets.cluster import Overrides, cluster_of
@@ -162,4 +163,5 @@ def test_two_groups_with_their_own_data_are_two_stores(docker_engine, tmp_path, 
         assert [cluster.leader(), cluster.leader("postgres")] == ["etcd-2", "postgres-2"]
         with with_workload(cluster), cluster.trial() as trial:
             pass
-    assert {store.name: list(store.replicas) for store in trial.history.stores} == groups
+    stores = trial.history.layouts_of(DataModel.ONCE)
+    assert {store.name: list(store.replicas) for store in stores} == groups

@@ -8,6 +8,7 @@ from straybit import InvalidTrial, Join, Kill, Retire, TrialFailed
 from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.cluster import restore_volumes
 from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.history.operations import DataModel
 
 from .test_interruptions import NODE
 from .test_upgrades import containers_of
@@ -54,7 +55,7 @@ def test_a_new_node_must_get_all_data(file, start, project):
     assert "right had all data within" in cluster.trial(Join("right")).play().why
     with cluster.trial(Kill("nodes")) as trial:
         pass
-    assert trial.history.stores[0].replicas == ("a", "right")
+    assert trial.history.layouts_of(DataModel.ONCE)[0].replicas == ("a", "right")
     assert len(trial.history.faults) == 2
 
     with pytest.raises(TrialFailed, match=r"(?s)missing on empty.*waiting for a peer"):

@@ -5,16 +5,13 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
 
 import pytest
 
 from straybit import BitFlip, Toxic
 from straybit.backends import BackendError
 from straybit.chaos.errors import InvalidTrial
-from straybit.chaos.faults.host_faults import FullDisk, SlowDisk
 from straybit.chaos.steady import await_steady
-from straybit.compat.hosts import inject_host_fault
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
 from straybit.search.scenarios import COMPARISON
@@ -351,17 +348,13 @@ def test_a_full_disk_and_a_wrong_clock_are_faults_here_too(cluster):
     here = cluster()
     client = here.s3("lb-1")
     assert client.create_bucket("box").ok
-    with ExitStack() as faults:
-        for number in (1, 2):
-            faults.enter_context(inject_host_fault(here, FullDisk(f"storage-{number}")))
-        assert client.put("box", "key", b"value").code == "ServiceUnavailable"
+    for number in (1, 2):
+        here.control(f"storage-{number}").disk(free=0)
+    assert client.put("box", "key", b"value").code == "ServiceUnavailable"
     began = here.clock.now()
-    with ExitStack() as faults:
-        for number in (1, 2, 3):
-            faults.enter_context(
-                inject_host_fault(here, SlowDisk(f"storage-{number}", delay_ms=100))
-            )
-        assert client.put("box", "key", b"value").ok
+    for number in (1, 2, 3):
+        here.control(f"storage-{number}").disk(delay_ms=100)  # and no longer full
+    assert client.put("box", "key", b"value").ok
     assert 0.1 <= here.clock.now() - began < 1.0
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from straybit import Kill, TrialFailed
 from straybit.chaos.cluster import with_workload
-from straybit.chaos.history.operations import Origin
+from straybit.chaos.history.operations import DataModel, Origin
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.topology import Region, Topology
 
@@ -26,7 +26,7 @@ def test_the_model_takes_every_kind_of_operation(model):
     sent = [one.request for one in trial.history.log if one.origin is Origin.MIXED and one.is_ok]
     kinds = {getattr(request, "how", "") or type(request).__name__ for request in sent}
     assert kinds == {"Get", "Put", "PutIf", "Delete", "List", "COPY", "multipart upload"}
-    assert not any(layout.left_out for layout in trial.history.hot_keys)
+    assert not any(layout.left_out for layout in trial.history.layouts_of(DataModel.MIXED))
 
 
 def test_cached_listings_break_only_their_promise(model, monkeypatch):

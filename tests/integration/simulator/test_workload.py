@@ -10,6 +10,7 @@ import pytest
 
 from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Toxic, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data, record_data
+from straybit.chaos.checkers.ledger import store_logs
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
@@ -81,7 +82,7 @@ def test_a_correct_store_passes_and_says_what_was_read(start, is_sharded, fault)
     history = trial.history
     assert describe_data(history) == f"{count} acknowledged writes are intact, read through 3 nodes"
     period = history.faults[0]
-    times = [write.began for write in history.data[0].writes]
+    times = [write.began for write in store_logs(history)[0].writes]
     assert {(at >= period.began) + (at >= period.ended) for at in times} == {0, 1, 2}
 
 
@@ -311,7 +312,7 @@ def test_writes_overlap_only_during_a_fault(start):
         trial.expect_available(within_s=3.5)
     since = running.clock.now()
     trial.watch(5)
-    writes = [write for write in trial.history.data[0].writes if write.node == "gossip-3"]
+    writes = [write for write in store_logs(trial.history)[0].writes if write.node == "gossip-3"]
     later = sorted((write.began, write.ended) for write in writes if write.began > since)
     overlaps = [second[0] < first[1] for first, second in itertools.pairwise(later)]
     assert len(overlaps) > 4
@@ -378,7 +379,7 @@ def test_a_limited_workload_stops_and_says_so(cluster):
         with running.trial(Isolate("gossip-1")) as trial:
             trial.watch(10)
         trial.expect_recovered()
-    assert len(trial.history.data[0].writes) < 25
+    assert len(store_logs(trial.history)[0].writes) < 25
     assert describe_data(trial.history).endswith("stopped at its limit of 10 writes")
     with pytest.raises(InvalidTrial, match="so expect_available cannot tell"):
         trial.expect_available(within_s=1)

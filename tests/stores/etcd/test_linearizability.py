@@ -3,6 +3,7 @@
 import pytest
 
 from straybit import Isolate, TrialFailed
+from straybit.chaos.history.operations import DataModel
 
 from .gateways import etcd, gateways, leader_first  # noqa: F401 - two are fixtures
 
@@ -15,7 +16,7 @@ def test_only_serializable_reads_are_not_linearizable(etcd, gateways):  # noqa: 
         trial.expect_available(within_s=30)
         trial.watch(3)
     trial.expect_linearizable()
-    assert not trial.history.hot_keys[0].left_out
+    assert not trial.history.layouts_of(DataModel.MIXED)[0].left_out
 
     for gateway in gateways.values():
         gateway.is_serializable = True

@@ -79,6 +79,7 @@ networks:
 """
 LEAVING = """
 from straybit import Join, Retire
+from straybit.chaos.history.operations import DataModel
 
 def id_of(cluster, node):
     return cluster.exec(node, "redis-cli cluster myid").strip()
@@ -102,7 +103,7 @@ def test_new_replica(cluster):
         trial.join("spare", wait=False)
         cluster.exec("spare", "redis-cli --cluster add-node spare:6379 node-1:6379 --cluster-slave")
     trial.expect_recovered()
-    assert any("spare" in nodes for nodes in trial.history.stores[0].holders.values())
+    assert any("spare" in nodes for nodes in trial.history.layouts_of(DataModel.ONCE)[0].holders.values())
 """
 
 

@@ -215,10 +215,6 @@ class ProcessHost(Processes, TargetHost, LoggingBackend):
         self.error_log.mute()
         super()._signal(name, number)
 
-    def stop(self, name: str) -> None:
-        """Do the same as `terminate`, under its name in version 0.6."""
-        self.terminate(name)
-
     def restart(self, service: str) -> None:
         """See Host."""
         self.terminate(service)

@@ -17,7 +17,7 @@ import msgspec
 
 from straybit.backends import BackendError, StillRunningError
 from straybit.chaos.errors import InvalidTrial, Retry
-from straybit.chaos.faults.bit_rot import BitRot as BitRot  # noqa: PLC0414 - released in this module
+from straybit.chaos.faults.bit_rot import BitRot
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.no_space import NoSpace
 from straybit.chaos.history.problems import Problem, ProblemKind

@@ -56,11 +56,6 @@ def append_histories(path: Path, histories: Iterable[TrialHistory]) -> None:
 
 def read_histories(path: str | Path) -> Iterator[TrialHistory]:
     """Yield the histories in a file. Raises OSError, and ValueError for any other content."""
-    return map(format_1.upgraded, read_as_stored(path))
-
-
-def read_as_stored(path: str | Path) -> Iterator[TrialHistory]:
-    """Yield the histories in a file, those of format 1 with the members that it had."""
     with Path(path).open("rb") as file:
         for number, line in enumerate(file, 1):
             try:
@@ -68,6 +63,6 @@ def read_as_stored(path: str | Path) -> Iterator[TrialHistory]:
                 if schema not in _DECODERS:
                     raise ValueError(f"{path} has histories of format {schema}; upgrade straybit")
                 history = _DECODERS[schema].decode(line if schema == SCHEMA else upgrade_line(line))
-                yield msgspec.structs.replace(history, schema=SCHEMA) if schema == 2 else history
+                yield msgspec.structs.replace(format_1.upgraded(history), schema=SCHEMA)
             except msgspec.DecodeError as error:
                 raise ValueError(f"line {number} of {path} is not a history: {error}") from None

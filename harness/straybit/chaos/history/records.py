@@ -135,8 +135,6 @@ class ProbeResult(msgspec.Struct, frozen=True):
         """A line for each failure."""
         return sentences(self.failures)
 
-    caller = property(lambda self: self.dependent)  # its name in version 0.9
-
 
 class ProbeRound(msgspec.Struct, frozen=True):
     """One attempt to show that the system works. It has at least one result."""
@@ -470,10 +468,3 @@ class TrialHistory(msgspec.Struct, kw_only=True):
             if reading.stage is stage:
                 return reading
         return StateReading(stage=stage, at=self.start)
-
-    # Versions 0.7 to 0.9 had these members, which programs may read.
-    stores = property(lambda self: self.layouts_of(DataModel.ONCE))
-    hot_keys = property(lambda self: self.layouts_of(DataModel.MIXED))
-    topics = property(lambda self: self.layouts_of(DataModel.MESSAGES))
-    transactions = property(lambda self: self.layouts_of(DataModel.TRANSACTIONS))
-    callers = property(lambda self: self.dependents)

@@ -69,7 +69,7 @@ class Deadline:
 def load_of(watch: Watch, earlier: MachineLoad | None = None) -> MachineLoad:
     """Return what a watch has seen, together with the load from before it began.
 
-    The released protocol `Watch` has no `losses`, so a user's own watch tells only the worst load.
+    The protocol `Watch` has no `losses`, so a user's own watch tells only the worst load.
     """
     earlier = earlier or MachineLoad()
     losses = watch.losses if isinstance(watch, HostWatch) else None

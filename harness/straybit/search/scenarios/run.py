@@ -29,8 +29,6 @@ from straybit.targets.reference.service_names import names_of_kind
 from straybit_faults.flip import Flip
 from straybit_nodes.topology import ServiceKind
 
-__all__ = ["BIN_S", "Run", "Stored"]
-
 T = TypeVar("T")
 
 BIN_S = 0.5

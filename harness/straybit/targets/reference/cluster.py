@@ -199,11 +199,6 @@ class ReferenceCluster(Cluster, OwnBackend):
     def system(self, system: OperatedSystem) -> None:
         self._site.system = self._system = system
 
-    @property
-    def driver(self) -> Clock:
-        """The `clock`, under its name in version 0.1."""
-        return self.clock
-
     def __enter__(self) -> Self:
         return self
 
@@ -403,12 +398,6 @@ class ReferenceCluster(Cluster, OwnBackend):
         """What each member has announced about itself, now and earlier."""
         return self._inspector.announced
 
-    def originated(self, *, fresh: bool = True) -> dict[str, Announcement]:
-        """Return a copy of `said`. If `fresh` is true, query the members first."""
-        if fresh:
-            self.views()
-        return dict(self.said)
-
     def wrong(
         self, seen: Mapping[str, View | ControlError] | None = None
     ) -> tuple[WrongValue, ...]:
@@ -425,14 +414,12 @@ class ReferenceCluster(Cluster, OwnBackend):
         *,
         tolerate_away: bool = False,
         seen: Mapping[str, View | ControlError] | None = None,
-        versions: bool = True,
     ) -> tuple[str, ...]:
         """Return a line for each unresponsive service, and for each wrong or outdated value.
 
         `names` are the services to check and to expect in views (default: all).
         If `tolerate_away` is true, the services that `away()` lists are ignored.
         `seen` is as in `wrong`.
-        `versions` is an option of 0.1, and is ignored: versions are always compared.
         """
         return sentences(self.find_disagreements(names, tolerate_away=tolerate_away, seen=seen))
 

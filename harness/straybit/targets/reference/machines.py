@@ -33,10 +33,6 @@ class ReferenceMachines:
         self.inspector.before_stop(name)
         self.services.terminate(name)
 
-    def stop(self, name: str) -> None:
-        """Do the same as `terminate`, under its name in version 0.6."""
-        self.terminate(name)
-
     def start(self, name: str, *, wait: bool = False) -> None:
         """See Machines. It always waits, since a node's control port tells at once when it runs."""
         self.services.start(name)

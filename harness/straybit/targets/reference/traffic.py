@@ -15,7 +15,6 @@ from straybit.chaos.workload.generators import (
 )
 from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
 from straybit.chaos.workload.traffic import GeneratedTraffic
-from straybit.chaos.workload.traffic import Traffic as Traffic  # noqa: PLC0414 - users import it from here
 from straybit.target import Answer
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import names_of_kind

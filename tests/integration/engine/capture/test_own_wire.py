@@ -25,7 +25,7 @@ from straybit_faults.wires import add_wire, registry
 TILL = '''
 """A till: `>` begins what it prints, and the server speaks first."""
 
-from straybit_faults.about import About
+from straybit_faults.about import ProtocolInfo
 from straybit_faults.numbers import Form
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
@@ -54,7 +54,7 @@ WIRE = Framed(
     ),
     greeting=rb".hTILL",
     setup=["hello"],
-    about=About(schemes={"till": 4711}, usual=("sale", "refusal"), state="till_wire:stored", remedy="count twice"),
+    about=ProtocolInfo(schemes={"till": 4711}, usual=("sale", "refusal"), state="till_wire:stored", remedy="count twice"),
 )
 '''
 

@@ -10,6 +10,7 @@ from straybit.chaos.checkers.containment import describe_escapes
 from straybit.chaos.checkers.data.catalog import describe_data, record_data
 from straybit.chaos.checkers.data.lanes import MAX_SLOTS
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.history.operations import DataModel
 from straybit.chaos.history.records import FaultPeriod
 from straybit.chaos.workload.values import (
     count_values,
@@ -169,7 +170,7 @@ def test_another_shard_does_not_stand_in_for_a_failover(shard, took_s):
     """The fault hits b, and only a takes writes."""
     history = history_of("++++")
     history.faults[0].services, history.faults[0].is_outage = ("b",), True
-    layout = history.stores[0]
+    layout = history.layouts_of(DataModel.ONCE)[0]
     layout.writers, layout.holders, layout.replicates_one_log = ("a", "b", "c"), {"b": shard}, True
     assert time_to_available(history, until=4) == took_s
 
@@ -178,7 +179,7 @@ def test_a_loss_from_before_the_trial_is_another_risk():
     """Whoever accepts the loss of the last second has not accepted that of everything."""
     for first_event, risk in ((0, "lost writes"), (10**6, "lost old data")):
         history = history_of(replicas=("a", "b"), a=MISSING, b={"changed": ("k0",)})
-        history.stores[0].first_event = first_event
+        history.layouts_of(DataModel.ONCE)[0].first_event = first_event
         assert list(TrialFindings(history).data[0].find_risks()) == [risk, "wrong data"]
 
 
@@ -189,5 +190,5 @@ def test_a_loss_from_before_the_trial_is_another_risk():
 def test_only_a_state_of_the_store_checks_the_users_data(compared, note):
     """That of another service does not."""
     history = history_of(a={})
-    history.stores[0].readers, history.compared = ("a",), compared
+    history.layouts_of(DataModel.ONCE)[0].readers, history.compared = ("a",), compared
     assert re.search(note, record_data(history, zero=0).own_data)

@@ -6,8 +6,8 @@ import pytest
 from straybit.chaos.workload.s3_clients import Reply
 from straybit.journal.records import Trial, TrialPhases
 from straybit.outcome import Outcome
+from straybit.search.ledger_client import Stored
 from straybit.search.scenarios.july_2008.judge import comparison, expectations
-from straybit.search.scenarios.run import Stored
 
 FLIPS = tuple(f"1/gossip-1:gossip-2/up/state/0/gossip-3.address/{n}" for n in range(6))
 HELD = Trial(

@@ -2,25 +2,47 @@
 
 import pytest
 
+from straybit.chaos.checkers.objects import all_answers
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.generators import small_objects
 from straybit.chaos.workload.s3_clients import Reply
-from straybit.compat.model_traffic import S3Traffic, traffic_for
-from straybit.targets.reference.traffic import GossipTraffic
+from straybit.chaos.workload.traffic import GeneratedTraffic
+from straybit.targets.reference.traffic import balancers_for, key_space
 from straybit_faults.flip import Link
 
 
-def through(traffic, world):
-    """The balancers that three steps of S3 traffic go through."""
-    world.calls.clear()
-    for _ in range(3):
-        list(traffic.step())
-    return sorted({endpoint.removeprefix("http://") for _, endpoint, _, _ in world.calls})
+def traffic_through(cluster, *balancers):
+    """Return traffic that writes and reads new keys through these balancers in turn."""
+    traffic = GeneratedTraffic(cluster.clock.now)
+    space = traffic.add(key_space(cluster, balancers, name="t"))
+    traffic.generators.append(small_objects(space))
+    return traffic
+
+
+def answers_of(traffic):
+    history = TrialHistory(budgets={}, log=traffic.log.operations())
+    return [judged.answer for judged in all_answers(history)]
+
+
+def steps(traffic, count=2):
+    """Return what clients got in that many steps."""
+    for _ in range(count):
+        traffic.step()
+    return answers_of(traffic)
+
+
+def reread(traffic):
+    """Return what clients get when they read everything back."""
+    earlier = len(answers_of(traffic))
+    traffic.read_back(TrialStage.RECOVERY)
+    return answers_of(traffic)[earlier:]
 
 
 @pytest.mark.parametrize("link", ["gossip-1:gossip-2", "gossip-4:lb-2", "lb-1:gossip-1"])
-def test_members_talk_to_each_other(cluster, world, link):
+def test_members_talk_to_each_other(cluster, link):
     """Links between members, including balancers, carry gossip, so no client is needed."""
-    assert isinstance(traffic_for(cluster, Link(*link.split(":")), name="t"), GossipTraffic)
-    assert world.calls == []
+    assert balancers_for(cluster, Link.parse(link)) == []
 
 
 @pytest.mark.parametrize(
@@ -33,23 +55,16 @@ def test_members_talk_to_each_other(cluster, world, link):
         ("storage-7:gossip-7", ["lb-2", "lb-3"]),
     ],
 )
-def test_clients_talk_through_the_link(cluster, world, link, balancers):
+def test_clients_talk_through_the_link(cluster, link, balancers):
     """For a balancer's link, clients use that balancer;
     between servers, those of the region in turn.
     """
-    traffic = traffic_for(cluster, Link(*link.split(":")), name="t")
-    assert isinstance(traffic, S3Traffic)
-    assert through(traffic, world) == balancers
-
-
-def steps(traffic, count=2):
-    """Return what clients got in that many steps."""
-    return [answer for _ in range(count) for answer in traffic.step()]
+    assert balancers_for(cluster, Link.parse(link)) == balancers
 
 
 def test_each_step_writes_a_fresh_key_and_reads_it(cluster, world):
     """Answers name the requests as receipts do, and include the ledger's verdict."""
-    found = steps(S3Traffic(cluster, ["lb-2", "lb-3"], name="t"))
+    found = steps(traffic_through(cluster, "lb-2", "lb-3"))
     assert [a.request for a in found] == [
         f"{method} /straybit-trial/t/{n}" for n in (0, 1) for method in ("PUT", "GET")
     ]
@@ -63,7 +78,7 @@ def test_what_a_client_noticed_is_in_its_answer(cluster, world):
     world.say(
         "t/0", Reply(False, 0, noticed_by="client:checksum"), Reply(True, noticed_by="client:etag")
     )
-    put, get = steps(S3Traffic(cluster, ["lb-1"], name="t"), 1)
+    put, get = steps(traffic_through(cluster, "lb-1"), 1)
     assert (put.noticed_by, put.lost, get.noticed_by) == ("client:checksum", False, "client:etag")
 
 
@@ -72,7 +87,7 @@ def test_refused_and_unanswered_writes(cluster, world):
 
     A write without a reply may or may not be stored.
     """
-    traffic = S3Traffic(cluster, ["lb-1"], name="t")
+    traffic = traffic_through(cluster, "lb-1")
     world.say("t/0", Reply(False, 400, "BadDigest"))
     world.say("t/1", Reply(False, 0, "gone"))
     assert [(a.wrong, a.lost) for a in steps(traffic)] == [
@@ -82,7 +97,7 @@ def test_refused_and_unanswered_writes(cluster, world):
         ("", False),
     ]
     world.objects["t/0"] = world.objects["t/1"] = b"something else"
-    assert [a.wrong for a in traffic.reread()] == [
+    assert [a.wrong for a in reread(traffic)] == [
         "was answered with other bytes than were written"
     ] * 2
 
@@ -101,14 +116,14 @@ def test_refused_and_unanswered_writes(cluster, world):
 def test_an_error_is_an_effect(cluster, world, status, code, noticed_by, lost):
     """The client of a write that was refused has noticed something, or got no answer."""
     world.say("t/0", Reply(False, status, code))
-    put, get = steps(S3Traffic(cluster, ["lb-1"], name="t"), 1)
+    put, get = steps(traffic_through(cluster, "lb-1"), 1)
     assert (put.noticed_by, put.lost) == (noticed_by, lost)
     assert (get.noticed_by, get.lost, get.wrong) == ("", False, "")
 
 
 def test_every_key_is_read_again_through_every_balancer(cluster, world):
     """After the fault each key is read through each balancer."""
-    traffic = S3Traffic(cluster, ["lb-2", "lb-3"], name="t")
+    traffic = traffic_through(cluster, "lb-2", "lb-3")
     steps(traffic, 1)
     del world.objects["t/0"]
-    assert [a.wrong for a in traffic.reread()] == ["was answered as if it were not there"] * 2
+    assert [a.wrong for a in reread(traffic)] == ["was answered as if it were not there"] * 2

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from straybit.journal.records import Expectation, Table, Trial
 from straybit.outcome import Outcome
-from straybit.search.scenarios.run import Stored
+from straybit.search.ledger_client import Stored
 from straybit.search.scenarios.scenario import comparison_table
 
 

@@ -270,10 +270,6 @@ class ComposeHost(TargetHost):
         """See Machines."""
         self.services.stop_together(self.containers_of(name), is_patient=True)
 
-    def stop(self, name: str) -> None:
-        """Do the same as `terminate`, under its name in version 0.6."""
-        self.terminate(name)
-
     def start(self, name: str, *, wait: bool = False) -> None:
         """See Machines."""
         if wait:

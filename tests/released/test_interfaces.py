@@ -1,13 +1,10 @@
-"""What users implement only gains methods with a default:
-these are the ones that each version required.
-"""
+"""What users implement only gains methods with a default."""
 
 import inspect
 
-from straybit.trial.guard import Guard
-
+from straybit.chaos.trial.guard import Guard
+from straybit.chaos.workload.traffic import Traffic
 from straybit.target import Answer, System, Target
-from straybit.targets.reference.traffic import Traffic
 from straybit_faults.wire import Parser, Wire
 
 
@@ -17,7 +14,7 @@ def required(protocol):
 
 
 def test_protocols_ask_for_nothing_new():
-    """The protocols require only what 0.2 required; newer methods are optional."""
+    """The protocols require only what the manual shows; other methods are optional."""
     assert required(Wire) == {"name", "kinds", "identity", "open", "reseal", "fields"}
     assert required(Parser) == {"read"}
     assert required(Traffic) == {"step", "reread"}
@@ -25,7 +22,7 @@ def test_protocols_ask_for_nothing_new():
 
 
 class Shop(System):
-    """A system with the two methods that 0.2 required."""
+    """A system with the two methods that the manual requires."""
 
     backend = None
 

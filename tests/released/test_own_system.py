@@ -1,10 +1,9 @@
-"""Until 0.4, the fixture `cluster` was a written target's own system."""
+"""The fixture `cluster` also stands for a written target's own system."""
 
 import pytest
 
 from straybit import Cluster
 from straybit.target import System
-from straybit_nodes.topology import Topology
 
 
 class Shop:
@@ -25,19 +24,11 @@ class RunningShop(System):
 
 
 @pytest.mark.parametrize("straybit_target", [Shop()])
-def test_the_fixture_still_has_all_that_the_system_has(cluster):
-    """The system's own names win over the methods that every cluster has now."""
+def test_the_fixture_has_all_that_the_system_has(cluster):
+    """The system's own names win over the methods that every cluster has."""
     cluster.sent_within_s = 20
     assert (cluster.s3, cluster._orders) == ("its own client", [])
     assert cluster.restart() == "restarted within 20 s"
     assert cluster.backend.name == "process"
     assert isinstance(cluster, RunningShop)
     assert isinstance(cluster, Cluster)
-
-
-def test_the_clusters_of_the_first_version_start():
-    """`straybit.testing.Clusters` works without the fixture."""
-    from straybit.testing import Clusters
-
-    with Clusters() as clusters:
-        assert clusters.get(Topology.gossip_only(2), "sim", "all", 0).wrong() == ()

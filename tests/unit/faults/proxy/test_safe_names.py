@@ -1,4 +1,4 @@
-"""Clients of a proxy of 0.1 reach its API as before."""
+"""The host names under which the proxy's API answers."""
 
 import pytest
 

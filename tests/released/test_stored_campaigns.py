@@ -1,4 +1,4 @@
-"""Commands and files of campaigns of 0.1."""
+"""A campaign of 0.1 opens from its database alone."""
 
 import json
 import sqlite3
@@ -6,19 +6,8 @@ from contextlib import closing
 
 import msgspec
 import pytest
-from straybit.campaign.store import DATABASE, journal_paths, read_campaign
 
-FLIP = "1/gossip-1:gossip-2/up/state/0/version/62"
-LARGE = (
-    "campaign",
-    "--census",
-    "gossip-1:gossip-2/state",
-    "--nodes",
-    "135",
-    "--rounds",
-    "0",
-    "--no-aftershock",
-)
+from straybit.search.campaign.store import DATABASE, journal_paths, read_campaign
 
 
 @pytest.fixture
@@ -53,12 +42,11 @@ def folder(straybit, tmp_path):
 
 
 def test_a_database_is_enough(folder, straybit):
-    """A database alone is enough to replay a trial, redraw the map,
-    and resume without losing a trial.
-    """
+    """A database alone is enough to replay a trial, and to resume without losing one."""
     known = read_campaign(folder).trials()
     assert straybit("replay", known[0].id, "--run", "c").ret == 0
-    straybit("campaign", "--rebuild", "c").stdout.no_fnmatch_line("*trials in*")
+    straybit("report", "c")
+    assert (folder / "map.json").is_file()
     assert read_campaign(folder).trials() == known
     straybit("campaign", "--resume", "c")
     whole = read_campaign(folder)
@@ -76,46 +64,3 @@ def test_a_database_without_a_plan_is_no_campaign(straybit, tmp_path):
     result = straybit("campaign", "--resume", "c")
     assert result.ret == 2
     result.stderr.fnmatch_lines(["Error: c has no journal of a campaign: name a campaign's folder"])
-
-
-def test_replay_takes_the_words_that_named_the_default(straybit):
-    """`replay` still accepts `--scenario single` and `--target reference`,
-    the only values that 0.1 had.
-    """
-    words = (
-        "--scenario",
-        "single",
-        "--target",
-        "reference",
-        "--gossip-only",
-        "3",
-        "--backend",
-        "sim",
-    )
-    result = straybit("replay", FLIP, *words, "--stepped")
-    assert result.ret == 0
-    result.stdout.fnmatch_lines(["outcome: detected (detected by gossip-crc*"])
-    assert straybit("replay", "--help").stdout.str().count("--scenario") == 0
-
-
-def test_a_large_campaign_needs_a_limit(straybit, tmp_path):
-    """More than 50,000 bits are refused without a limit.
-
-    With one, the campaign gets as far as making its folder.
-    """
-    straybit(*LARGE).stderr.fnmatch_lines(
-        ["Error: 50,??? flips are too many * without a limit*--time*"]
-    )
-    (tmp_path / "taken").mkdir()
-    (tmp_path / "taken" / "journal.ndjson").touch()
-    straybit(*LARGE, "--stop-at", "DETECTED", "--out", "taken").stderr.fnmatch_lines(
-        ["*already contains a campaign*"]
-    )
-
-
-@pytest.mark.proof
-def test_a_large_campaign_stops_at_its_limit(straybit):
-    """A campaign of more than 50,000 bits stops at the limit that is given."""
-    straybit(*LARGE, "--stop-at", "DETECTED").stdout.fnmatch_lines(
-        ["stopped: 1 DETECTED, as asked for*"]
-    )

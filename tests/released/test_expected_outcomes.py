@@ -1,4 +1,4 @@
-"""Tests that were written for 0.1 and 0.2 create and judge trials as before."""
+"""When a test may name the dangerous outcome that it expects."""
 
 
 def test_a_dangerous_outcome_can_be_named_until_the_test_ends(play):
