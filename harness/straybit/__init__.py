@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
     from straybit.chaos.errors import CommandError, InvalidTrial, TrialFailed
     from straybit.chaos.faults.application import Reboot, Update
+    from straybit.chaos.faults.bit_rot import BitRot
     from straybit.chaos.faults.disaster import Disaster
     from straybit.chaos.faults.down_and_up import DownAndUp
     from straybit.chaos.faults.empty_disk import EmptyDisk
     from straybit.chaos.faults.faulty_balancer import FaultyBalancer
     from straybit.chaos.faults.flips import BitFlip, Toxic
     from straybit.chaos.faults.host_faults import (
-        BitRot,
         FullDisk,
         Kill,
         Pause,

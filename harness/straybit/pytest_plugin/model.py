@@ -12,7 +12,6 @@ from straybit.chaos.trial.starvation import StarvationWatch
 from straybit.pytest_plugin.attempts import Attempts, attempts_of
 from straybit.pytest_plugin.reports import ClusterTest
 from straybit.pytest_plugin.speed import find_speed
-from straybit.pytest_plugin.starting import adapt_traffic
 from straybit.targets.pool import Pool
 from straybit.targets.reference import Topology
 from straybit.targets.reference.cluster import ReferenceCluster
@@ -38,7 +37,7 @@ def start_model(
         test.options["slow-motion"] = str(attempts.speed.factor)
     cluster = _get_cluster(pool, topology, backend, fixture("defences"), fixture("seed"), attempts)
 
-    traffic = adapt_traffic(fixture("workload"))
+    traffic = fixture("workload")
     system = ClusterSystem(cluster, traffic=traffic, steady=fixture("steady"))
     cluster.use_system(system)
     test.folder = cluster.folder
