@@ -42,9 +42,10 @@ def folder(straybit, tmp_path):
 
 
 def test_a_database_is_enough(folder, straybit):
-    """A database alone is enough to replay a trial, and to resume without losing one."""
+    """A database alone is enough to replay a trial, redraw the map, and resume without a loss."""
     known = read_campaign(folder).trials()
     assert straybit("replay", known[0].id, "--run", "c").ret == 0
+    (folder / "map.json").unlink()
     straybit("report", "c")
     assert (folder / "map.json").is_file()
     assert read_campaign(folder).trials() == known
