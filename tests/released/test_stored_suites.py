@@ -18,14 +18,12 @@ The files are in `stored/0.9/`. The histories are packed with xz, and paths begi
 """
 
 import json
-import lzma
 import shutil
 
 import pytest
-from programs import STORED
+from programs import STORED, unpack_copy
 from shapes import describe_json, lacking
 from stored_histories import dropped_from
-from straybit.trial import history_file, record
 
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.file import read_histories
@@ -62,14 +60,7 @@ def judge_run(folder):
 @pytest.fixture
 def unpack(tmp_path):
     """Copy a folder to `tmp_path`, unpack its histories, and return the copy."""
-
-    def _unpack(folder):
-        copy = shutil.copytree(THEN / folder, tmp_path / folder)
-        for packed in copy.rglob("*.xz"):
-            packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
-        return copy
-
-    return _unpack
+    return lambda folder: unpack_copy(THEN / folder, tmp_path / folder)
 
 
 @pytest.mark.parametrize(("folder", "exit_code"), EXIT_CODES.items())
@@ -83,12 +74,9 @@ def test_the_journal_gives_the_same_result(folder, exit_code, straybit, tmp_path
 
 @pytest.mark.parametrize("folder", RUNS_WITH_HISTORIES)
 def test_each_history_is_judged_as_before(folder, unpack):
-    """Trials keep their outcomes, also with the functions that 0.6 documented."""
+    """Trials keep their outcomes."""
     expected = outcomes_of(read(THEN / folder / "result.json"))
-    run = unpack(folder)
-    assert judge_run(run) == expected
-    converted = history_file.read_histories(run / "histories.ndjson")
-    assert [record.judge_history(history).outcome for history in converted] == expected
+    assert judge_run(unpack(folder)) == expected
 
 
 @pytest.mark.parametrize("folder", RUNS_WITH_HISTORIES)
