@@ -468,7 +468,7 @@ def cluster(
             item=request.node,
         )
         overrides = Overrides(
-            workload=starting.adapt_traffic(straybit_workload),
+            workload=straybit_workload,
             steady=straybit_steady,
             has_clients=straybit_clients is not None and max_writes > 0,
         )

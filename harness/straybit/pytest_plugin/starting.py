@@ -31,9 +31,6 @@ from straybit.chaos.errors import InvalidTrial, Retry, TargetError
 from straybit.chaos.faults.disaster import Disaster
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.starvation import StarvationWatch
-from straybit.chaos.workload.traffic import Traffic
-from straybit.compat.classes import attach
-from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import attempts_of
 from straybit.pytest_plugin.fault_names import uses_fault
@@ -49,14 +46,6 @@ if TYPE_CHECKING:
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 _MISTAKES: WeakKeyDictionary[Pool, dict[str, str]] = WeakKeyDictionary()
 """Why a named target could not be used in a run."""
-
-attach()  # a test can get a trial from the fixture without importing any name from `straybit`
-
-
-def adapt_traffic(traffic: object) -> Traffic | None:
-    """Return the value of the fixture `straybit_workload` with today's interface."""
-    adapted: Traffic | None = today(traffic)
-    return adapted
 
 
 def advise_pytest_options(request: pytest.FixtureRequest) -> None:
