@@ -1,4 +1,4 @@
-"""`straybit follow`, without options, on the real applications of docs/results/applications.md."""
+"""`straybit follow`, without settings, on the real applications of docs/results/applications.md."""
 
 import json
 import os
@@ -66,7 +66,8 @@ def test_the_first_command_gives_the_true_route(name, tmp_path):
     assert name in RECIPES, f"There is no application {name}. Choose from {', '.join(RECIPES)}."
     folder = HERE / name
     expected = tomllib.loads((folder / "route.toml").read_text())
-    follow = [STRAYBIT, "follow", "--json", "--out", tmp_path, "--", *end_to_end_test(folder)]
+    options = ["--in-place", "--json", "--out", tmp_path]
+    follow = [STRAYBIT, "follow", *options, "--", *end_to_end_test(folder)]
 
     with running(folder) as environment:
         answer = json.loads(run(follow, folder, environment))

@@ -230,7 +230,7 @@ def test_an_application_that_is_down_is_started_and_removed(engine, tmp_path, mo
     )
     rest = {
         "networks": {"default": {"internal": True}},
-        "x-straybit": {"traffic": " && ".join(calls)},
+        "x-straybit": {"copy": False, "traffic": " && ".join(calls)},
     }
     (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, **rest}))
     with start_target(Compose(tmp_path / "compose.yaml")) as system:

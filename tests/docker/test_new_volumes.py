@@ -1,4 +1,4 @@
-"""straybit removes every volume that it has created, and no other."""
+"""With `copy: false`, straybit removes every volume that it has created, and no other."""
 
 import json
 import os
@@ -17,11 +17,11 @@ NODE = {"image": "python:3.12-slim", "command": "sleep infinity", "init": True}
 MODEL = {
     "services": {
         "old": NODE | {"volumes": ["old:/data", "/anonymous"]},
-        "new": NODE | {"image": "redis:7-alpine", "volumes": ["new:/new", "./folder:/folder"]},
+        "new": NODE | {"image": "redis:7-alpine", "volumes": ["new:/new"]},
     },
     "volumes": {"old": {}, "new": {}},
     "networks": {"default": {"internal": True}},
-    "x-straybit": {"copy_mounts": {"new": ["/folder"]}},
+    "x-straybit": {"copy": False},
 }
 KILLED_RUN = """
 import sys
@@ -62,8 +62,7 @@ def test_only_what_existed_is_left(compose, engine, before):
 
     with start_compose(Compose("compose.yaml"), seed=0) as system:
         used = mounted(engine)
-        for service in ("old", "new"):  # without a container, all volumes are copied
-            assert system.disks.outlives_run(service) == (before == "a stopped container")
+        assert system.is_temporary == (before == "nothing")
 
     assert len(used - kept) >= 2
     assert existing(used | kept) == kept

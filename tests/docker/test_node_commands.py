@@ -24,6 +24,7 @@ services:
       {test: "test ! -e /tmp/hang || exec sleep 99", timeout: 2s, interval: 1s, retries: 99}
 networks: {default: {internal: true}}
 x-straybit:
+  copy: false
   checks: {crc: bad checksum}
   healthy: {store: test ! -e /tmp/hang || sleep 999}
   reset: {store: echo 19.99 >/tmp/price}

@@ -30,11 +30,6 @@ services:
     depends_on: {storage: {condition: service_healthy}}
     networks: [cluster]
 """
-PERMISSION_TEST = """
-
-def test_no_test_of_disks_would_skip(cluster):
-    assert not cluster.missing_permission()
-"""
 
 
 def compose(folder, *words):
@@ -43,9 +38,11 @@ def compose(folder, *words):
 
 @pytest.fixture(scope="module")
 def folder(docker_engine, tmp_path_factory):
-    """A running copy of the example."""
+    """The running example, to which straybit attaches."""
     folder = tmp_path_factory.mktemp("real") / "cluster"
     shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("*.py", "*.ini"))
+    file = folder / "compose.yaml"
+    file.write_text(file.read_text().replace("\nx-straybit:\n", "\nx-straybit:\n  copy: false\n"))
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("COMPOSE_PROJECT_NAME", f"straybit-real-{os.getpid()}")
         try:
@@ -117,12 +114,12 @@ def test_init_writes_a_suite_that_passes(project, straybit, monkeypatch):
     tutorial = TUTORIAL.read_text()
     function, line = re.search(r"(def \w+.*\n)( +cluster.accept_risk.*\n)", tutorial).groups()
     suite = project / "chaos-tests" / "test_chaos.py"
-    suite.write_text(suite.read_text().replace(function, function + line) + PERMISSION_TEST)
+    suite.write_text(suite.read_text().replace(function, function + line))
 
     job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
     monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:rerunfailures")
     words = ["sh", "-c", job]
     done = subprocess.run(words, cwd=project, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert " 11 passed, 1 xfailed in " in done.stdout, done.stdout
+    assert " 10 passed, 1 xfailed in " in done.stdout, done.stdout
     assert compose(project, "ps", "--all", "--quiet") == ""

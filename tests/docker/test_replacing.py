@@ -81,6 +81,7 @@ class Project:
             },
             "volumes": {"n1": {}, "n2": {}},
             "x-straybit": {
+                "copy": False,
                 "groups": {"peers": ["n1", "n2"]},
                 "healthy": {"peers": "bash -c ': </dev/tcp/127.0.0.1/8000'"},
                 "write": {"peers": "echo $$ID >>/data/ids"},

@@ -18,6 +18,7 @@ services:
     volumes: ["SOURCE:/data"]
 volumes: {data: {}}
 networks: {default: {internal: true}}
+x-straybit: {copy: false}
 """
 
 

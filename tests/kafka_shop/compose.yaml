@@ -40,4 +40,5 @@ services:
     image: postgres:16-alpine
     environment: {POSTGRES_HOST_AUTH_METHOD: trust}
 x-straybit:
+  copy: false
   state: {db: "psql -U postgres -Atc 'select id, price from invoice'"}

@@ -71,7 +71,7 @@ def with_images(text):
 
 
 def draft_suite(project, store, *, is_running, in_place=False):
-    """The only edits are Garage's keys, and in place the permission for existing volumes."""
+    """The only edits are Garage's keys."""
     text = prepare(project, store)
     project.compose_file.write_text(text)
     if is_running:
@@ -79,8 +79,6 @@ def draft_suite(project, store, *, is_running, in_place=False):
     output = project.init(in_place=in_place)
     assert "COMMAND" not in output
     assert PASSWORD not in output + project.description.read_text()
-    if is_running and in_place:
-        project.edit("# may_restore", "may_restore")
     if store == "garage":
         project.edit("KEY", re.search(r"&key (\w+)", text)[1])
         project.edit("SECRET", re.search(r"&secret (\w+)", text)[1])

@@ -26,5 +26,6 @@ services:
 networks:
   default: {internal: true}
 x-straybit:
+  copy: false
   state:
     watcher: test -e /tmp/alarm && echo alarm || echo quiet

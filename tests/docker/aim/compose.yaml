@@ -9,6 +9,7 @@ services:
 networks:
   default: {internal: true}
 x-straybit:
+  copy: false
   groups:
     peers: [node]
   checks:

@@ -7,5 +7,6 @@ services:
 networks:
   default: {internal: true}
 x-straybit:
+  copy: false
   groups:
     peers: [a, b]

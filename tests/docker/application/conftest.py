@@ -19,7 +19,7 @@ def start(project, monkeypatch):  # noqa: F811 - the same fixture
     monkeypatch.chdir(project.folder)
 
     def start(services, description, *, volumes=(), is_up=False, budget_s=10, **more):
-        more |= {"x-straybit": {"copy": True, **description}}
+        more |= {"x-straybit": description}
         project.write(services, volumes={name: {} for name in volumes}, **more)
         if is_up:
             project.run("docker compose up --detach")

@@ -152,5 +152,5 @@ def test_none_of_them_runs_in_place(start):
     """They would stop the user's own application."""
     cluster = start({"web": python(HELLO)}, {"copy": False, "callers": {"web": WEB}})
     for fault in (Reboot(), DownAndUp(), Update("web")):
-        with pytest.raises(UnsupportedError, match="needs `copy: true`"):
+        with pytest.raises(UnsupportedError, match="needs a copy.*Remove `copy: false`"):
             cluster.trial(fault)

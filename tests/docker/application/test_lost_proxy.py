@@ -24,7 +24,7 @@ def test_a_service_is_not_blamed_for_a_proxy_that_failed(project):
     """Only the proxies see who listens. The copy is removed without them."""
     bystander = f"bystander-of-{project.name}"
     services = {"web": python(HELLO), bystander: python(HELLO)}
-    project.write(services, **{"x-straybit": {"copy": True, "callers": {"web": WEB}}})
+    project.write(services, **{"x-straybit": {"callers": {"web": WEB}}})
     (project.folder / "test_it.py").write_text(LOSES_A_PROXY.format(bystander=bystander))
 
     command = "pytest --straybit-target=compose.yaml --straybit-budgets=recovered=8s"

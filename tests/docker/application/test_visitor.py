@@ -73,12 +73,9 @@ def test_a_failure_for_the_visitor_quotes_the_services(start):
 @pytest.mark.parametrize(
     ("description", "words"),
     [
-        ({"prepare": "true"}, "`prepare` would change your own data"),
-        ({"healthy": {"visitor": "true"}}, "only a copy has"),
-        (
-            {"copy": True, "prepare": "echo no such user; exit 3"},
-            "`prepare` failed in visitor: no such",
-        ),
+        ({"copy": False, "prepare": "true"}, "`prepare` would change your own data"),
+        ({"copy": False, "healthy": {"visitor": "true"}}, "only a copy has"),
+        ({"prepare": "echo no such user; exit 3"}, "`prepare` failed in visitor: no such"),
     ],
 )
 def test_what_the_visitor_cannot_do_is_an_error(project, description, words):

@@ -42,10 +42,12 @@ class App:
             "init": True,
         }
         self.services = {"web": self.web, "store": {"image": "redis:7-alpine"}}
+        self.description = {"copy": False}
         self.rest = {"name": self.name}
 
     def write(self):
-        self.file.write_text(json.dumps({"services": self.services, **self.rest}))
+        model = {"services": self.services, "x-straybit": self.description, **self.rest}
+        self.file.write_text(json.dumps(model))
 
     def up(self, *options, env=None):
         self.write()

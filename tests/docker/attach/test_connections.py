@@ -80,7 +80,7 @@ def test_callers_are_restarted_if_the_kernel_cannot_close_connections(app, alter
 
 def test_toxics_and_receipts_outlast_restarts(app):
     """A flip that was armed before its callee and its caller restarted still arrives."""
-    app.rest["x-straybit"] = {"traffic": shlex.join(app.order)}
+    app.description["traffic"] = shlex.join(app.order)
     app.up()
     ids = app.compose("ps", "--quiet")
     with start_target(Compose(app.file)) as system:

@@ -39,7 +39,8 @@ def trials_on(app):
 def test_a_trial_keeps_a_tmpfs(app):
     """Kills and restarts are refused before any container stops, unless the user allows them."""
     in_memory = {"driver_opts": {"type": "tmpfs", "device": "tmpfs"}}
-    app.rest |= {"volumes": {"memory": in_memory}, "x-straybit": {"may_restart": ["store"]}}
+    app.rest["volumes"] = {"memory": in_memory}
+    app.description["may_restart"] = ["store"]
     app.services["store"]["tmpfs"] = ["/data"]
     app.services["guest"] = IDLE | {"network_mode": "service:web", "volumes": ["memory:/memory"]}
     app.services["cache"] = IDLE | {"network_mode": "none", "tmpfs": ["/scratch"]}
@@ -107,7 +108,7 @@ def test_disrupt_spares_a_disposable_container_and_keeps_a_port(app):
         requests.append(f"curl -sSf -m5 {retries} -d $STRAYBIT_ID {url}")
     started_at = app.inspect("disposable", "{{.State.StartedAt}}")
 
-    options += ["--only=killed", "--wait=1s", "--budget=20s", "--json"]
+    options += ["--in-place", "--only=killed", "--wait=1s", "--budget=20s", "--json"]
     output, errors = app.straybit("disrupt", *options, "--", "sh", "-c", " && ".join(requests))
     report = json.loads(output)
     verdicts = [(entry["callee"], entry["verdict"]) for entry in report["disruptions"]]

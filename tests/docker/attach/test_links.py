@@ -110,7 +110,7 @@ def test_the_running_application_is_found_whatever_it_was_started_with(app):
     del app.rest["name"]
     app.services["store"]["profiles"] = ["data"]
     app.web["environment"]["TOKEN"] = "${TOKEN:?}"
-    app.rest["x-straybit"] = {"reset": {"store": "touch /was-reset"}}
+    app.description["reset"] = {"store": "touch /was-reset"}
     app.up(f"--project-name={app.name}", "--profile=data", env={"TOKEN": "abc"})
     before = app.starts()
     assert app.links()[0] == LINKS

@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 
 def test_a_wrong_value_counts_although_it_is_overwritten_inside_the_block(app, until):
     """The `state` command keeps what it has printed, so the test can wait for a look."""
-    app.rest["x-straybit"] = {"state": {"store": "redis-cli get price | tee -a /tmp/printed"}}
+    app.description["state"] = {"store": "redis-cli get price | tee -a /tmp/printed"}
     app.up()
     with start_target(Compose(app.file)) as system:
         app.await_order()

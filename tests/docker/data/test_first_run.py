@@ -21,7 +21,7 @@ exec sleep infinity
 
 @pytest.fixture
 def run_suite(docker_engine, pytester):
-    """Run tests on a store and a gateway, which straybit starts."""
+    """Run tests on a copy of a store and a gateway, one after another."""
 
     def run(description, tests):
         node = {"image": "python:3.12-slim", "init": True}
@@ -38,7 +38,7 @@ def run_suite(docker_engine, pytester):
         pytester.makefile(".yaml", compose=json.dumps(model))
         pytester.makepyfile(tests)
         options = ["--straybit-target=compose.yaml", "--straybit-report=out", "--durations=0"]
-        pytester.run(sys.executable, "-m", "pytest", *options, "--junitxml=junit.xml")
+        pytester.run(sys.executable, "-m", "pytest", "-n0", *options, "--junitxml=junit.xml")
         return json.loads((pytester.path / "out" / "result.json").read_text())["tests"]
 
     return run

@@ -50,7 +50,7 @@ def run_suite(docker_engine, tmp_path):
         }
         (tmp_path / "compose.yaml").write_text(json.dumps(model))
         (tmp_path / "test_it.py").write_text(f"from straybit import BitRot, Kill\n{tests}")
-        words = [sys.executable, "-m", "pytest", "-v", "--straybit-target=compose.yaml"]
+        words = [sys.executable, "-m", "pytest", "-v", "-n0", "--straybit-target=compose.yaml"]
         done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
         sys.stdout.write(done.stdout)
         return done.stdout

@@ -29,4 +29,5 @@ services:
   queue:
     image: redis:7-alpine
 x-straybit:
+  copy: false
   reset: {queue: redis-cli flushall}

@@ -90,7 +90,8 @@ def test_a_blank_is_reported_before_any_container_starts(project):
     """With nothing else to test, it is an error."""
     node = shell("touch /seen/started; sleep 600", volumes=["./seen:/seen"])
     blank = {"node": "COMMAND"}
-    project.write({"node": node}, **{"x-straybit": {"write": blank, "read": blank}})
+    description = {"copy": False, "write": blank, "read": blank}
+    project.write({"node": node}, **{"x-straybit": description})
     (project.folder / "test_it.py").write_text("def test_it(cluster): ...")
     output = project.run("pytest --straybit-target=compose.yaml", exit_codes=[1])
     assert "`write` of node is still COMMAND" in output
@@ -121,7 +122,7 @@ def test_blank_keys_skip_only_the_tests_of_their_server(project):
     """Only its refusal shows that they are blanks."""
     minio = {"image": "straybit-store:minio", "command": "minio server /data"}
     s3 = {"minio": {"access_key": "KEY", "secret_key": "SECRET", "port": 9000}}
-    description = {"s3": s3, "stores": {"cache": {"kind": "redis"}}}
+    description = {"copy": False, "s3": s3, "stores": {"cache": {"kind": "redis"}}}
     project.write({"cache": REDIS, "minio": minio}, **{"x-straybit": description})
     test = "def test_{0}(cluster): cluster.trial(Kill('{0}')).play()\n"
     source = "from straybit import Kill\n" + test.format("cache") + test.format("minio")

@@ -1,5 +1,7 @@
 """A description in a file beside the tests."""
 
+import re
+
 import pytest
 
 from straybit.chaos.errors import TargetError
@@ -19,6 +21,12 @@ x-straybit:
   healthy: {{db: "true"}}
 """
 HEAD = "x-straybit-for: ../compose.yaml\n"
+OWN_ROT = """
+def test_own_rot(cluster):
+    from straybit import BitRot
+
+    cluster.trial(BitRot("db")).play()
+"""
 
 
 @pytest.fixture
@@ -59,27 +67,32 @@ def test_a_mistake_is_named(read, text, error):
         read(text)
 
 
-def test_only_the_drafted_test_skips_itself_without_permission(project):
-    """This Redis writes its file only when it stops, and still gets a test of bit rot."""
-    project.start(REDIS.format(options=""))
-    assert "They write a few keys or messages, and remove them again" in project.init(in_place=True)
-    with project.tests.open("a") as tests:
-        tests.write("def test_own_rot(cluster):\n    with cluster.trial(BitRot('db')): pass\n")
+def test_in_place_drafts_only_what_attaches(project):
+    """The suite runs on the user's container, and a fault of a disk is refused."""
+    project.start(REDIS.format(options="--appendonly yes --appendfsync always"))
+    output = " ".join(project.init(in_place=True).split())
+    assert "They write a few keys or messages, and remove them again" in output
+    assert "that needs a copy, and the description has `copy: false`" in output
+    assert "\n  copy: false\n" in project.description.read_text()
+    assert "may_restore" not in project.description.read_text()
+    assert not re.search("BitRot|PowerLoss|DownAndUp|Reboot", project.tests.read_text())
 
-    output = project.run("pytest chaos-tests -k rot", exit_codes=[1])
-    assert "1 skipped, 4 deselected, 1 error" in output
-    skip = next(line for line in output.splitlines() if "reaches_no_client was skipped" in line)
-    assert "`may_restore: [db]`" in skip
-    output = project.run("pytest chaos-tests -k bit_rot --straybit-forbid-skip", exit_codes=[1])
-    assert "1 failed" in output
+    ask_start = f"docker inspect --format={{{{.State.StartedAt}}}} {project.name}-db-1"
+    first_start = project.run(ask_start)
+    project.run("pytest chaos-tests --straybit-forbid-skip --straybit-storm=10s")
+    assert project.run(ask_start) != first_start
+
+    with project.tests.open("a") as tests:
+        tests.write(OWN_ROT)
+    output = project.run("pytest chaos-tests -k own_rot", exit_codes=[1])
+    assert "BitRot needs a copy of the application" in output
 
 
 def test_blanks_are_filled_in_and_give_more_tests(project):
-    """The password was set while the server ran, so `init` cannot log in."""
-    project.start(REDIS.format(options=""))
-    set_password = "until redis-cli -e config set requirepass tulip-7Hq2; do sleep 0.1; done"
-    project.run(f"docker compose exec -T db sh -c '{set_password}'")
-    assert "PASSWORD in `stores` of db: db rejects the login" in project.init(in_place=True)
+    """The server computes its password, so `init` cannot log in."""
+    script = "printf 'requirepass tulip-%sHq2' 7 | redis-server - --dir /data"
+    project.write({"db": {"image": "redis:7-alpine", "command": ["sh", "-c", script]}})
+    assert "PASSWORD in `stores` of db: db rejects the login" in project.init()
     assert "tulip" not in project.description.read_text()
     assert "BitRot" not in project.tests.read_text()
     assert "password is still PASSWORD" in project.run("pytest chaos-tests", exit_codes=[1])
@@ -89,6 +102,6 @@ def test_blanks_are_filled_in_and_give_more_tests(project):
     project.edit("poppy-3Kd8", "tulip-7Hq2")
     text = project.description.read_text()
     project.tests.unlink()
-    project.init(in_place=True)
+    project.init()
     assert project.description.read_text() == text
     assert "BitRot(" in project.tests.read_text()

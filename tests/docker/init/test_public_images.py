@@ -111,7 +111,7 @@ def checks_for_updates(project, store, networks, *, obeys=True):
     # The real program must never call anybody.
     script = f'{calls} &\nexport {variable}={value}\nexec "$@"'
     service = with_script(project, "start", script, image=image, command=command)
-    description = {"x-straybit": {"healthy": {"store": "sleep 1"}}}
+    description = {"x-straybit": {"copy": False, "healthy": {"store": "sleep 1"}}}
     project.write({"store": service}, networks=networks, **description)
     return f"{variable}={value}"
 

@@ -21,6 +21,7 @@ networks:
   default: {internal: true}
 
 x-straybit:
+  copy: false
   stores:
     a: {kind: redis, password: $$SECRET}
     b: {kind: redis, password: $$SECRET, host: localhost}

@@ -28,7 +28,7 @@ def run(project, script, tests, *, budget_s=BUDGET_S, **settings):
         "two": {**server, "command": ["sh", "-c", script], **settings},
     }
     store = {"kind": "redis", "nodes": ["one", "two"], "rate": 50}
-    project.write(services, **{"x-straybit": {"stores": {"cache": store}}})
+    project.write(services, **{"x-straybit": {"copy": False, "stores": {"cache": store}}})
     (project.folder / "test_it.py").write_text(tests)
     options = f"--straybit-budgets=recovered={budget_s}s --straybit-report=report"
     output = project.run(f"pytest --straybit-target=compose.yaml {options}", exit_codes=[0, 1])

@@ -29,3 +29,5 @@ services:
   db:
     image: postgres:16-alpine
     environment: {POSTGRES_HOST_AUTH_METHOD: trust}
+x-straybit:
+  copy: false

@@ -27,5 +27,6 @@ services:
         exec mysqld --no-defaults --datadir=/tmp/data
     healthcheck: {test: [CMD, mysqladmin, --no-defaults, -uroot, ping], interval: 3s, retries: 90}
 x-straybit:
+  copy: false
   state: {db: "mysql --no-defaults -uroot -Ne 'select * from shop.invoice'"}
   reset: {db: "mysql --no-defaults -uroot -e 'flush privileges'"} # the next login sends its password

@@ -32,4 +32,5 @@ services:
         exec postgres -D /tmp/data -h '*' --ssl=on --fsync=off
     healthcheck: {test: [CMD, pg_isready], interval: 2s, retries: 90}
 x-straybit:
+  copy: false
   state: {db: "psql -U postgres -Atc 'select * from invoice'"}

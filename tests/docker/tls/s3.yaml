@@ -51,6 +51,7 @@ configs:
           }
       }
 x-straybit:
+  copy: false
   s3:
     lb: {access_key: chaos, secret_key: chaos-secret, https: true}
   tls:

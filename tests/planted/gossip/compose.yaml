@@ -15,6 +15,7 @@ networks:
   default: {internal: true}
 
 x-straybit:
+  copy: false
   groups:
     gossip: [gossip-1, gossip-2, gossip-3]
   checks:

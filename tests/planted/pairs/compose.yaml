@@ -12,6 +12,7 @@ networks:
   default: {internal: true}
 
 x-straybit:
+  copy: false
   groups:
     nodes: [primary, replica]
   checks:

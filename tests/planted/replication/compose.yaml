@@ -14,6 +14,7 @@ networks:
   default: {internal: true}
 
 x-straybit:
+  copy: false
   groups:
     nodes: [node-1, node-2, node-3]
   healthy: {nodes: test -e /tmp/ids}

@@ -16,5 +16,6 @@ networks:
     driver_opts: {com.docker.network.bridge.enable_ip_masquerade: "false"}
 
 x-straybit:
+  copy: false
   s3:
     lb: {access_key: planted, secret_key: planted-secret}

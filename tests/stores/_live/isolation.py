@@ -29,7 +29,7 @@ def test_storm(cluster):
 
 def write_server(project, kind, node, **settings):
     """Describe one server, which is called `db`."""
-    description = {"stores": {"db": {"kind": kind, **settings}}}
+    description = {"copy": False, "stores": {"db": {"kind": kind, **settings}}}
     project.write({"db": node}, **{"x-straybit": description})
 
 

@@ -71,7 +71,8 @@ def etcd(project, gateways):
         port = f"127.0.0.1:{gateway.port}:2379"
         model["services"][member] |= {"ports": [port], "networks": ["default", "public"]}
     healthy = dict.fromkeys(MEMBERS, "etcdctl endpoint health --command-timeout=2s")
-    project.compose_file.write_text(json.dumps(model | {"x-straybit": {"healthy": healthy}}))
+    model["x-straybit"] = {"copy": False, "healthy": healthy}  # the gateways call those ports
+    project.compose_file.write_text(json.dumps(model))
     with cluster_in(project, clients=gateways) as cluster:
         yield cluster
 

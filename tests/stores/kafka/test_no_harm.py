@@ -17,7 +17,8 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 def test_a_kafka_consumer_with_a_pattern_stops_the_writes(project):
     """It shows only once it has found a topic of straybit."""
     stores = {"kafka": {"kind": "kafka", "nodes": ["a", "b", "c"], "port": 19092}}
-    project.start(f"{prepare(project, 'kafka')}x-straybit: {json.dumps({'stores': stores})}")
+    description = json.dumps({"copy": False, "stores": stores})
+    project.start(f"{prepare(project, 'kafka')}x-straybit: {description}")
     with start_target(Compose(project.compose_file)) as system:
         (store,) = system.data.stores
         assert store.room.review() == ""

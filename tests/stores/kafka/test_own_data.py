@@ -49,8 +49,7 @@ def add_topic(project, name, copies):
 def test_a_topic_with_one_replica_does_not_survive_its_disk(project):
     """Its twin with three does. `init` warns before there is any topic."""
     project.start(prepare(project, "kafka"))
-    assert "you have no topic yet" in project.init(in_place=True)
-    project.edit("# may_restore", "may_restore")
+    assert "you have no topic yet" in project.init()
     add_topic(project, "payments", 3)
     project.tests.write_text(TEST.format(node=add_topic(project, "orders", 1)))
 

@@ -43,7 +43,6 @@ def test_a_dump_needs_the_oplog(project):
         },
     }
     description = {
-        "copy": True,
         "stores": {"db": {"kind": "mongodb"}},
         "backups": {
             "db": {"folder": ["/backups", "/scripts"], "backup": BACKUP, "restore": RESTORE}

@@ -34,7 +34,6 @@ exec docker-entrypoint.sh mariadbd
 
 def describe(project, node):
     description = {
-        "copy": True,
         "stores": {"db": {"kind": "mysql", "password": PASSWORD, "database": "shop"}},
         "backups": {
             "db": {"folder": ["/backups", "/scripts"], "backup": BACKUP, "restore": RESTORE}

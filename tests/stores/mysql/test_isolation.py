@@ -58,7 +58,7 @@ def test_mariadb_has_snapshot_isolation(project):
 def test_galera_is_not_serializable_between_nodes(project):
     """It keeps what its manual promises."""
     store = f"{{kind: mysql, nodes: [galera-1, galera-2, galera-3], password: {PASSWORD}, isolation: serializable}}"
-    description = f"x-straybit:\n  stores:\n    db: {store}\n"
+    description = f"x-straybit:\n  copy: false\n  stores:\n    db: {store}\n"
     project.compose_file.write_text(prepare(project, "galera") + description)
 
     output, verdicts, records = run_tests(project, ON_ALL_NODES)

@@ -19,7 +19,8 @@ VALUE = b"a-value-that-only-this-test-writes"
 def test_a_node_reads_only_its_own_copy(project):
     """Once that is taken away, its reads fail, although an application still gets the value."""
     stores = {"search": {"kind": "opensearch", "nodes": ["search-1", "search-2", "search-3"]}}
-    project.start(f"{prepare(project, 'opensearch')}x-straybit: {json.dumps({'stores': stores})}")
+    description = json.dumps({"copy": False, "stores": stores})
+    project.start(f"{prepare(project, 'opensearch')}x-straybit: {description}")
     curl = CURL["opensearch"]
     with start_target(Compose(project.compose_file)) as system:
         cluster = cluster_of(system)

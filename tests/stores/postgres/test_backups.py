@@ -74,7 +74,6 @@ def describe(project, backup, *, standby_delay_ms=None, first_start="true", **pr
         }
     store = {"kind": "postgres", "user": "shop", "password": PASSWORD, "database": "shop"}
     description = {
-        "copy": True,
         "stores": {"db": {**store, "nodes": sorted(services.keys() - {"job"})}},
         "backups": {"db": {"folder": ["/backups", "/scripts"], **backup}},
     }

@@ -114,7 +114,8 @@ def test_version_12_3_breaks_serializability(project):
 
 def test_a_client_in_python_is_held_to_its_level(project):
     """One of the two claims more than it asks the server for."""
-    project.write({"db": server("postgres")}, **{"x-straybit": {"healthy": {"db": "pg_isready"}}})
+    description = {"copy": False, "healthy": {"db": "pg_isready"}}
+    project.write({"db": server("postgres")}, **{"x-straybit": description})
 
     output, verdicts, _ = run_tests(project, OWN_CLIENT)
 

@@ -22,7 +22,6 @@ PUT_BACK = "cp /backups/dump.rdb /data"
 def describe(project, **backup):
     node = {"image": "straybit-store:redis", "volumes": ["data:/data", "backups:/backups", SCRIPTS]}
     description = {
-        "copy": True,
         "stores": {"db": {"kind": "redis"}},
         "backups": {"db": {"folder": ["/backups", "/scripts"], "backup": BACKUP, **backup}},
     }

@@ -43,6 +43,7 @@ def describe(project, *, mock=("127.0.0.1", 1), ending="true", keys=(), **job):
     )
     commands = {"backup": {"job": backup}, "restore_files": "cp /backups/dump.rdb /data"}
     description = {
+        "copy": False,
         "stores": {"db": {"kind": "redis"}},
         "backups": {"db": {"folder": ["/backups", "/archive"], **commands}},
         **dict(keys),

@@ -47,3 +47,5 @@ services:
     profiles: [rabbitmq]
     init: true
     healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/5672"], interval: 3s, retries: 200}
+x-straybit:
+  copy: false

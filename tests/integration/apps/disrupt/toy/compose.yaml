@@ -13,4 +13,5 @@ services:
     healthcheck: {test: [CMD, test, -e, /ledger], interval: 1s, retries: 60}
     init: true
 x-straybit:
+  copy: false
   state: {worker: cat /ledger}
