@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
@@ -27,6 +27,7 @@ from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.disks.copy_disks import CopyVolumes
 from straybit.targets.compose.disks.private_disks import refuse_left_disks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
+from straybit.targets.compose.disks.volumes import find_foreign_mounts
 from straybit.targets.compose.errors import StartError
 
 Say = Callable[[str], None]
@@ -92,6 +93,8 @@ class Launcher:
         if not was_running and isinstance(application, Application):
             self.show_progress(f"Starting {application.project}.")
             created = ownership.start(application, guardian, partial(self._adjust, application))
+            if _writes_to_users_files(application):
+                created = replace(created, are_temporary=False)
         self._await_set_up(application, is_new=not was_running)
         return Launched(application, guardian, created, was_running)
 
@@ -133,6 +136,13 @@ def _blaming_mounts(application: ContainerGroup, image: str) -> Iterator[None]:
         if cause := explain_missing_mounts(application.model, image):
             raise StartError(f"{cause} ({error})", error.reason) from None
         raise
+
+
+def _writes_to_users_files(application: Application) -> bool:
+    """Return whether a container can write to a folder or a volume that outlives it."""
+    details = (application.inspect(summary.id) for summary in application.summaries())
+    containers = {container.name: container for container in details if container is not None}
+    return any(find_foreign_mounts(application, containers))
 
 
 def _refuse_host_network(application: ContainerGroup) -> None:

@@ -37,7 +37,7 @@ class CreatedVolumes:
     """What straybit has created for an application, and removes at the end."""
 
     are_temporary: bool = False
-    """Whether the application had neither containers nor volumes."""
+    """Whether all of the application's containers and data are new, and none of them stays."""
     removal: NewVolumes | None = None
     """What the guardian looks for at the end, unless it is a copy."""
 

@@ -54,8 +54,8 @@ class DrivenLog(ReplicationLog):
         """See ReplicationLog."""
         if self._facts.refusal and not self._is_temporary:
             raise UnsupportedError(
-                f"outrun_log may leave {', '.join(away)} behind for good, so it needs containers "
-                "and volumes that straybit has created. Set a new COMPOSE_PROJECT_NAME"
+                f"outrun_log may leave {', '.join(away)} behind for good, so it needs a copy "
+                "of the application. Remove `copy: false` from x-straybit"
             )
         witnesses = self._store.nodes if self._facts.dropped else away
         without_log = self._services.without_log()

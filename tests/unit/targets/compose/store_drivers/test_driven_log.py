@@ -112,5 +112,5 @@ def test_a_missing_log_is_an_error_before_any_filler():
 def test_a_users_own_node_must_be_able_to_repair_itself():
     """A standby of PostgreSQL is not."""
     log_of("redis", is_temporary=False).require_possible(["a"])
-    with pytest.raises(UnsupportedError, match="may leave a behind for good"):
+    with pytest.raises(UnsupportedError, match="may leave a behind for good.*`copy: false`"):
         log_of("postgres", is_temporary=False).require_possible(["a"])
