@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import attempts, reports, summary, with_writes, workers
+from straybit.pytest_plugin import attempts, masking, reports, summary, with_writes, workers
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
@@ -171,6 +171,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(attempts, "straybit-attempts")
     config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(with_writes, "straybit-with-writes")
+    config.pluginmanager.register(masking, "straybit-masking")
     config.pluginmanager.register(Progress(config), "straybit-progress")
     register_worker(config)
     from_controller = getattr(config, "workerinput", {})

@@ -1,6 +1,6 @@
 """The gate: sanitize text from other programs before it is output.
 
-Each process has one set of known secrets, learned from the environment, commands and traffic.
+Each process has one set of known secrets, learned from env files, commands and traffic.
 Compare text unmasked, and mask it only when you write it: more secrets may be learned in between.
 
 Journals, pages and Markdown are masked automatically. Use `quote` for the terminal.
@@ -19,6 +19,7 @@ from typing import Any, TypeVar, cast
 import msgspec
 
 from straybit.quoting.patterns import COMMON_WORDS, MASK, is_secret_name
+from straybit.quoting.private_values import ReadableNames, find_secret_parts, is_public
 from straybit.quoting.secrets import Secrets
 from straybit_faults.receipt import Receipt
 from straybit_faults.text import printable
@@ -58,6 +59,22 @@ def learn_from_text(text: str | bytes) -> None:
 def learn_secret(secret: str | bytes) -> None:
     """Learn a value that is known to be a credential, such as the argument of Redis's AUTH."""
     _secrets.add(_as_text(secret))
+
+
+def learn_private_values(
+    values: Iterable[str], declared: Iterable[str], names: ReadableNames
+) -> None:
+    """Learn the values of private files such as `.env`, except for those that are plain.
+
+    A value that is `declared` to be a secret may be as short as a password.
+    """
+    declared = set(declared)
+    secrets = {value for value in declared if not is_public(value, names)}
+    for value in declared.union(values):
+        secrets |= find_secret_parts(value, names)
+    _secrets.add_public_words(names)
+    for secret in secrets:
+        _secrets.add_private(secret)
 
 
 def learn_public_names(names: Iterable[str]) -> None:
@@ -112,6 +129,11 @@ def mask(text: str) -> str:
 @lru_cache(maxsize=4096)
 def _mask_cached(text: str, secrets: Secrets, _revision: int) -> str:
     return secrets.mask(text)
+
+
+def mask_known(text: str) -> str:
+    """Like `mask`, but only for secrets whose value is known. That leaves source code as it is."""
+    return _secrets.mask_known(text)
 
 
 def quote(text: str) -> str:

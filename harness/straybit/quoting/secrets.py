@@ -6,11 +6,12 @@ This module does no I/O.
 from __future__ import annotations
 
 import base64
+import html
 import json
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from urllib.parse import quote, unquote
+from urllib.parse import quote, quote_plus, unquote
 
 from straybit.quoting.patterns import (
     COMMON_WORDS,
@@ -36,6 +37,10 @@ MAX_FRAGMENTS = 500_000
 MAX_SECRET_LENGTH = 8192
 """Longer secrets are truncated to this many characters before they are stored."""
 
+MIN_CUT_LENGTH = 6
+MAX_CUT_LENGTH = 128
+"""So much of a secret is recognised beside the `...` with which pytest shortens a value."""
+
 _PUBLIC_SETTING = re.compile(r"(?:user|user.?name|db|database|db.?name|host)$", re.IGNORECASE)
 _USER_AND_HOST = re.compile(r"://([\w.-]{0,256}):[^\s/]{0,1024}@([\w.-]{1,256})")
 _SHORT_NUMBER = re.compile(r"[\d.,:-]{1,7}")
@@ -60,6 +65,9 @@ class Secrets:
         self.revision = 0
         """Grows whenever something is learned that may change the result of `mask`."""
         self._public: set[str] = set()
+        self._likely_public: set[str] = set()
+        """Users and hosts, by their name or place. They are readable unless they are `_private`."""
+        self._private: set[str] = set()
         # Looking up each position of a text here takes the same time for any number of secrets.
         self._lengths_by_prefix: dict[str, set[int]] = {}
         self._fragments: set[str] = set()
@@ -76,13 +84,13 @@ class Secrets:
         if is_secret_name(name) and not is_path_of_credentials:
             self.add(value)
         elif _PUBLIC_SETTING.search(name[-20:]) and not looks_random(value):
-            self.add_public([value[:MAX_SECRET_LENGTH]])
+            self._add_likely_public([value[:MAX_SECRET_LENGTH]])
         self.learn_from_text(value)
 
     def learn_from_text(self, text: str) -> None:
         """Learn the secrets found in a text, such as a URL, a command or a request."""
         for match in _USER_AND_HOST.finditer(text):
-            self.add_public(match.groups())
+            self._add_likely_public(match.groups())
         for start, end, kind in find_secrets(text):
             value = without_quotes(text[start:end])
             if kind == "cookies":
@@ -94,7 +102,7 @@ class Secrets:
                 self.add(value)
 
     def add(self, secret: str) -> None:
-        """Remember a secret, including its URL-encoded and JSON-escaped forms."""
+        """Remember a secret, including the forms in which programs escape it."""
         secret = secret[:MAX_SECRET_LENGTH]
         if secret in self.values or not _is_distinctive(secret):
             return
@@ -107,11 +115,29 @@ class Secrets:
                 self._fragments.update(filter(looks_random, _fragments_of(word)))
         self.revision += 1
 
+    def add_private(self, secret: str) -> None:
+        """Remember a secret that is known by its origin, even if it is the name of a user."""
+        self._private.add(secret)
+        self.add(secret)
+        self.revision += 1
+
     def add_public(self, names: Iterable[str]) -> None:
         """Remember names that must stay readable, even if one is also used as a password."""
         if new_names := set(names) - self._public:
             self._public |= new_names
             self.revision += 1
+
+    def add_public_words(self, names: Iterable[str]) -> None:
+        """Keep the words of these names readable, even if they are also in a longer secret."""
+        self._add_likely_public(word for name in names for word in (name, *_WORD.findall(name)))
+
+    def _add_likely_public(self, names: Iterable[str]) -> None:
+        if new_names := set(names) - self._likely_public:
+            self._likely_public |= new_names
+            self.revision += 1
+
+    def _is_public(self, text: str) -> bool:
+        return text in self._public or (text in self._likely_public and text not in self._private)
 
     def _add_cookies(self, header: str) -> None:
         for name, quoted_value in _COOKIE.findall(header):
@@ -131,19 +157,18 @@ class Secrets:
             login = base64.b64decode(credentials, validate=True).decode()
             user, _, password = login.partition(":")
             if password:
-                self.add_public([user])
+                self._add_likely_public([user])
             self.add(password or user)
 
     # -- masking -----------------------------------------------------------------------------------
 
     def mask(self, text: str) -> str:
         """Return the text with `***` for each secret."""
-        pieces = []
-        position = 0
-        for start, end in _merge(self._spans(text)):
-            pieces += [text[position:start], MASK]
-            position = end
-        return "".join([*pieces, text[position:]])
+        return _replace(text, self._spans(text))
+
+    def mask_known(self, text: str) -> str:
+        """Like `mask`, but only for known values, and for what is left of them beside `...`."""
+        return _replace(text, [*self._known_spans(text), *self._shortened_secrets(text)])
 
     def mask_bytes(self, data: bytes, *, is_excerpt: bool = False) -> bytes:
         """Return the data with `*` for each byte of a secret, so that offsets stay the same.
@@ -162,12 +187,15 @@ class Secrets:
     def _spans(self, text: str) -> Iterator[Span]:
         for start, end, _ in find_secrets(text):
             yield start, end
+        yield from self._known_spans(text)
+
+    def _known_spans(self, text: str) -> Iterator[Span]:
         if self.values:
             yield from self._whole_secrets(text)
         if self._fragments:
             for word in _WORD.finditer(text):
                 is_known = not self._fragments.isdisjoint(_fragments_of(word[0]))
-                if is_known and word[0] not in self._public:
+                if is_known and not self._is_public(word[0]):
                     yield word.span()
 
     def _whole_secrets(self, text: str) -> Iterator[Span]:
@@ -178,7 +206,7 @@ class Secrets:
             # Iterate over a copy, because another thread may add a secret.
             for length in tuple(self._lengths_by_prefix[prefix]):
                 candidate = text[start : start + length]
-                if candidate not in self.values or candidate in self._public:
+                if candidate not in self.values or self._is_public(candidate):
                     continue
                 if not _is_part_of_a_word(text, start, start + len(candidate)):
                     yield start, start + len(candidate)
@@ -186,8 +214,8 @@ class Secrets:
     def _cut_secrets(self, text: str) -> Iterator[Span]:
         """Yield the spans of secrets that are cut off at the start or the end of the text."""
         head, tail = text[:MIN_SECRET_LENGTH], text[-MIN_SECRET_LENGTH:]
-        for secret in self.values - self._public:
-            if head not in secret and tail not in secret:
+        for secret in tuple(self.values):
+            if (head not in secret and tail not in secret) or self._is_public(secret):
                 continue
             if text in secret:
                 yield 0, len(text)
@@ -196,6 +224,22 @@ class Secrets:
                     yield 0, length
                 if secret.startswith(text[-length:]):
                     yield len(text) - length, len(text)
+
+    def _shortened_secrets(self, text: str) -> Iterator[Span]:
+        """Yield the spans of secrets whose middle is left out, as in `'s3cr3t-k...y-2024'`."""
+        dots = [match.span() for match in re.finditer(r"(?<=\S)\.\.\.(?=\S)", text)]
+        if not dots:
+            return
+        secrets = [secret for secret in tuple(self.values) if not self._is_public(secret)]
+        heads = {secret[:MIN_CUT_LENGTH] for secret in secrets}
+        tails = {secret[-MIN_CUT_LENGTH:] for secret in secrets}
+        for start, end in dots:
+            for length in range(MIN_CUT_LENGTH, MAX_CUT_LENGTH):
+                before, after = text[max(0, start - length) : start], text[end : end + length]
+                if before[:MIN_CUT_LENGTH] in heads and any(s.startswith(before) for s in secrets):
+                    yield start - len(before), start
+                if after[-MIN_CUT_LENGTH:] in tails and any(s.endswith(after) for s in secrets):
+                    yield end, end + len(after)
 
 
 def _is_distinctive(secret: str) -> bool:
@@ -215,13 +259,41 @@ def _is_part_of_a_word(text: str, start: int, end: int) -> bool:
 
 def _spellings(secret: str) -> set[str]:
     data = secret.encode(errors="backslashreplace")
-    in_bytes = data.decode("latin-1")  # as `mask_bytes` sees it
-    return {secret, unquote(secret), quote(data, safe=""), json.dumps(secret)[1:-1], in_bytes}
+    in_json = json.dumps(secret)[1:-1]
+    spellings = {
+        secret,
+        unquote(secret),
+        quote(data),
+        quote(data, safe=""),
+        quote_plus(data),
+        in_json,
+        in_json.replace("/", r"\/"),  # PHP
+        in_json.replace("&", r"\u0026").replace("<", r"\u003c").replace(">", r"\u003e"),  # Go
+        json.dumps(secret, ensure_ascii=False)[1:-1],
+        repr(secret)[1:-1],
+        repr(data)[2:-1],
+        html.escape(secret),
+        secret.replace("$", "$$"),  # compose's model
+        " ".join(secret.split()),  # a report's excerpt
+    }
+    # That is how `mask_bytes` sees them.
+    return spellings | {
+        one.encode(errors="backslashreplace").decode("latin-1") for one in spellings
+    }
 
 
 def _fragments_of(word: str) -> Iterator[str]:
     for start in range(len(word) - FRAGMENT_LENGTH + 1):
         yield word[start : start + FRAGMENT_LENGTH]
+
+
+def _replace(text: str, spans: Iterable[Span]) -> str:
+    pieces = []
+    position = 0
+    for start, end in _merge(spans):
+        pieces += [text[position:start], MASK]
+        position = end
+    return "".join([*pieces, text[position:]])
 
 
 def _merge(spans: Iterable[Span]) -> list[Span]:

@@ -11,9 +11,9 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
-from tempfile import NamedTemporaryFile
 from typing import Generic, TypeVar
 
+from straybit.backends.containers.temporary import temporary_folder
 from straybit.chaos.workload.connections.broker import Topics
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN
 from straybit.stores.own_data.weakest import Copied, without_auto
@@ -115,6 +115,7 @@ class StoreNode(Generic[S]):
     @contextmanager
     def identity_file(self) -> Iterator[str]:
         """Yield the path of a private file with the `identity`. OpenSSL takes nothing else."""
-        with NamedTemporaryFile(prefix="straybit-", buffering=0) as file:
-            file.write(self.identity)
-            yield file.name
+        with temporary_folder("identity") as folder:
+            file = folder / "identity.pem"
+            file.write_bytes(self.identity)
+            yield str(file)

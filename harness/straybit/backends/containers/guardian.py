@@ -14,8 +14,6 @@ import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 import msgspec
@@ -29,6 +27,7 @@ from straybit.backends.containers.engine import (
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
 from straybit.backends.containers.new_volumes import NewVolumes, remove_unused
 from straybit.backends.containers.revival import Revival, revive
+from straybit.backends.containers.temporary import temporary_folder
 
 _LOG = logging.getLogger(__name__)
 
@@ -208,10 +207,10 @@ def _tear_down(teardown: Teardown) -> None:
 
 
 def _compose(call: ComposeCall) -> None:
-    with TemporaryDirectory(prefix="straybit-") as folder:
+    with temporary_folder("compose") as folder:
         arguments = ["compose", "--progress", "quiet", *call.options]
         for number, text in enumerate(filter(None, [call.adjustments, call.added])):
-            added_file = Path(folder, f"compose-{number}.yaml")
+            added_file = folder / f"compose-{number}.yaml"
             added_file.write_text(text)
             arguments.append(f"--file={added_file}")
         arguments += call.arguments

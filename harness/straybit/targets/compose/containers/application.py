@@ -16,17 +16,20 @@ from straybit.backends.containers.engine import Engine, EngineError, compose_ver
 from straybit.backends.containers.guardian import ComposeCall
 from straybit.backends.containers.owner import RUN
 from straybit.inputs.advice import file_option
-from straybit.quoting import gate
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.description import dollars
 from straybit.targets.compose.description.asking import FileReader
 from straybit.targets.compose.description.description import FILES_KEY, KEY
-from straybit.targets.compose.description.env_files import read_env_file
-from straybit.targets.compose.description.files import default_override, files_read
+from straybit.targets.compose.description.files import (
+    default_env_files,
+    default_override,
+    files_read,
+)
 from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
 from straybit.targets.compose.description.logins import find_changed_logins
 from straybit.targets.compose.description.own_file import split_files
+from straybit.targets.compose.description.secret_sources import learn_secrets
 from straybit.targets.compose.description.source import Source
 from straybit.targets.compose.description.unusable import why_no_services
 from straybit_faults.attach.sockets import TABLES, outgoing, parse_sockets
@@ -64,7 +67,7 @@ class Application(ContainerGroup):
         self.adjustments = ""
         """The override file with which straybit has started it. `model` does not show that."""
         self._warnings: set[str] = set()
-        _learn_env_files([Path.cwd() / ".env", self.folder / ".env"])
+        self._env_files = default_env_files(self._main_file)
 
         self.project = self._find_running_project()
         if not self.project:
@@ -159,15 +162,28 @@ class Application(ContainerGroup):
                 f"Another project named {self.project} is running, from {running_dir}. "
                 "Stop it, or set COMPOSE_PROJECT_NAME."
             )
-        _learn_env_files([running_dir / ".env", *env_files])
+        self._env_files = [*self._env_files, env_files or [running_dir / ".env"]]
         self.files = list(dict.fromkeys(config_files + self._given_files))
         self._files_read = self.files
         self._options = ["--project-directory", labels[WORKING_DIR], "--project-name", self.project]
         self._options += [f"--file={path}" for path in self.files]
         self._options += [f"--env-file={path}" for path in env_files]
         self.model = self._read_running_model(set(map(self.service_in, running)))
+        self._learn_secrets_of(running)
         self._add_description(running_dir, env_files)
         return True
+
+    def _learn_secrets_of(self, running: Sequence[ContainerSummary]) -> None:
+        """Learn the values with which containers were created. Their files may have changed."""
+        variables = []
+        for summary in running:
+            if details := self.inspect(summary.id):
+                service = self.model["services"][self.service_in(summary)]
+                actual = details.config.environment
+                # Its other variables are the image's, unless the files could not be read.
+                names = settings_of(service) if service else actual
+                variables.append({name: actual[name] for name in names if name in actual})
+        learn_secrets(self.model, self._files_read, self._env_files, variables)
 
     def _add_description(self, project_dir: Path, env_files: Sequence[Path] = ()) -> None:
         """Check the description in the compose files, and add the one in a file of its own."""
@@ -240,9 +256,7 @@ class Application(ContainerGroup):
         model: Model = json.loads(self.ask_compose(*options, "config", "--format", "json"))
         if not model.get("services"):
             raise EngineError(self._explain_no_services(model))
-        gate.learn_public_names(model["services"])
-        for service in model["services"].values():
-            gate.learn_environment(settings_of(service).items())
+        learn_secrets(model, self._files_read, self._env_files)
         return model
 
     def _explain_no_services(self, model: Model) -> str:
@@ -291,12 +305,3 @@ class Application(ContainerGroup):
 def _existing_files(paths: str) -> list[Path]:
     """Return the files in a comma-separated list that still exist."""
     return [Path(name).resolve() for name in paths.split(",") if os.path.isfile(name)]  # noqa: PTH113 - it ignores files that this user may not see
-
-
-def _learn_env_files(paths: Sequence[Path]) -> None:
-    """Register the secrets in `.env` files for redaction.
-
-    A compose file may pass a secret to a service under a name that does not look sensitive.
-    """
-    for path in paths:
-        gate.learn_environment(read_env_file(path))

@@ -7,8 +7,6 @@ import secrets
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
-from pathlib import Path
-from tempfile import mkdtemp
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.covers import Covers
@@ -23,6 +21,7 @@ from straybit.backends.containers.guardian import (
 )
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.containers.temporary import make_folder
 from straybit.chaos.history.visitor import names_visitor
 from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
@@ -116,7 +115,7 @@ class CopyProject:
         self.private_disks: PrivateDisks | str = "the copy has no volume"
         """The disks that `cover_volumes` has made, or else why there are none."""
         self._blocked: dict[str, list[str]] = {}
-        self._file = Path(mkdtemp(prefix="straybit-copy-"), "compose.json")
+        self._file = make_folder("copy") / "compose.json"
         guardian.set_undo(_UNDO_KEY, self._removal())
 
     def create(self) -> None:

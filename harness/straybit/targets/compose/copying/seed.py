@@ -7,14 +7,13 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from pathlib import Path
-from tempfile import mkdtemp
 
 from straybit.backends import clean_up_on_error
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError, find_engine
 from straybit.backends.containers.guardian import DockerCall, FolderRemoval, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN
+from straybit.backends.containers.temporary import make_folder
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size
@@ -251,7 +250,7 @@ class Seed:
     def _read_layers(self, max_bytes: int) -> None:
         if max_bytes < 0:
             raise LayerTooLargeError
-        folder = Path(mkdtemp(prefix="straybit-seed-"))
+        folder = make_folder("seed", self._owner)
         self._plan_removal(FolderRemoval(str(folder)))
         for number, (name, container) in enumerate(self.original.containers.items()):
             has_run = container.state.status != "created"

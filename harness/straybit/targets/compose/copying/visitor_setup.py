@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -85,7 +84,7 @@ def _size_of(path: Path) -> int | None:
 
 def _runnable(file: Path, content: bytes) -> bytes:
     """Return a script as Linux can run it, even if Windows has saved it. Other files stay."""
-    text = content.removeprefix(codecs.BOM_UTF8)
+    text = content.decode("utf-8-sig", "surrogateescape").encode("utf-8", "surrogateescape")
     if text.startswith(b"#!"):
         return text.replace(b"\r\n", b"\n")
     if interpreter := _INTERPRETERS.get(file.suffix):

@@ -12,6 +12,7 @@ from typing import IO
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.quoting import gate
 from straybit.targets.compose.description.echoes import withhold_values
+from straybit.targets.compose.description.env_files import explain_env_error
 from straybit.targets.compose.description.files import read_text, with_referenced
 from straybit.targets.compose.description.unusable import explain_error
 
@@ -50,7 +51,9 @@ class FileReader:
 
 def _without_values(error: EngineError, files: Sequence[Path]) -> EngineError:
     output = _WARNING.sub("", _COLOUR.sub("", error.output))
-    # Compose names an env file when it cannot read it.
+    prefix, _, advice = str(error).rpartition(error.reason)
+    if reason := explain_env_error(output):
+        return EngineError(f"{prefix}{reason}.", reason)
     named = [Path(name) for name in _PATH.findall(output) if os.path.isfile(name)]  # noqa: PTH113 - it ignores names that are too long
     texts = {file: read_text(file) for file in [*with_referenced(files), *named]}
     if _INVALID_VARIABLE.search(output):
@@ -61,7 +64,6 @@ def _without_values(error: EngineError, files: Sequence[Path]) -> EngineError:
         reason = gate.quote(reason)
         if place:
             reason += f" (line {place[1]} of {os.path.relpath(place[0])})"
-    prefix, _, advice = str(error).rpartition(error.reason)
     message = f"{prefix}{reason}{advice}"
     return EngineError(explain_error(message, reason, files) or message, reason)
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import codecs
 import os
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
+
+from ruamel.yaml.reader import Reader, ReaderError
 
 from straybit.targets.compose.description.env_files import read_env_file
 
@@ -35,6 +36,13 @@ def files_read(files: Sequence[str]) -> list[Path]:
                 found = (folder / name, default_override(folder / name))
                 return [path.resolve() for path in found if path]
     return []
+
+
+def default_env_files(main: Path | None) -> list[list[Path]]:
+    """Return the groups of env files in which compose may look up the variables of `main`."""
+    named = [Path(name) for name in os.environ.get("COMPOSE_ENV_FILES", "").split(",") if name]
+    folders = dict.fromkeys([Path.cwd(), main.parent if main else Path.cwd()])
+    return [named, *([folder / ".env"] for folder in folders)]
 
 
 def default_override(main: Path) -> Path | None:
@@ -78,23 +86,20 @@ def may_have_key(key: str, path: Path) -> bool:
     return bool(pattern.search(read_without_comments(path)))
 
 
-def encoding_of(data: bytes) -> str:
-    """Return the encoding that a byte-order mark names, or else UTF-8."""
-    if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
-        return "utf-32"
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return "utf-16"
-    return "utf-8-sig"
-
-
 def read_without_comments(path: Path) -> str:
     """Return the text of a YAML file, with its line numbers; "" if it is no readable file."""
     return _COMMENT.sub("", read_text(path))
 
 
 def read_text(path: Path) -> str:
-    """Return the text of a file in any encoding that compose reads; "" if it cannot be read."""
-    with suppress(OSError):
+    """Return the text of a YAML file; "" if it cannot be read."""
+    with suppress(OSError, ReaderError):
         if path.is_file():  # only compose may read a pipe
-            return path.read_text(encoding_of(path.read_bytes()), errors="replace")
+            return decode_yaml(path.read_bytes())
     return ""
+
+
+def decode_yaml(data: bytes) -> str:
+    """Decode UTF-8, or UTF-16 with a byte-order mark, as compose does. Raises ReaderError."""
+    text: str = Reader(data).prefix(len(data))
+    return text.strip("\ufeff\0").replace("\r\n", "\n")  # the reader ends a text with a null

@@ -11,8 +11,10 @@ from collections.abc import Sequence
 from difflib import get_close_matches
 from pathlib import Path
 
+from ruamel.yaml.reader import ReaderError
+
 from straybit.targets.compose.description.description import FOR_KEY, KEY, Description
-from straybit.targets.compose.description.files import encoding_of, read_without_comments
+from straybit.targets.compose.description.files import decode_yaml, read_without_comments
 from straybit.targets.compose.description.links import Model
 
 MIN_SIMILARITY = 0.85
@@ -50,29 +52,18 @@ def why_unreadable(file: Path) -> str:
     if file.exists() and not file.is_file():
         return ""  # a pipe, which compose has read
     try:
-        data = file.read_bytes()
+        decode_yaml(file.read_bytes())
     except OSError as error:
         return f"cannot be opened: {error.strerror}."
-    problem = _describe_encoding(data)
-    return f"{problem}. Save it as UTF-8." if problem else ""
-
-
-def _describe_encoding(data: bytes) -> str:
-    """Compose reads UTF-8, and UTF-16 with a byte-order mark."""
-    encoding = encoding_of(data)
-    if encoding == "utf-32":
-        return "is in UTF-32, which compose cannot read"
-    if encoding == "utf-16":
-        return ""
-    if b"\0" in data:
-        return "has null bytes, like UTF-16 without a byte-order mark"
-    try:
-        data.decode()
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        byte = data[error.start]
-        return f"is not in UTF-8: line {line} has the byte {byte:#x}, as in Latin-1"
+    except ReaderError as error:
+        return f"is not UTF-8 text: it has {_describe_character(error)}. Save it as UTF-8."
     return ""
+
+
+def _describe_character(error: ReaderError) -> str:
+    if error.encoding == "unicode":  # it was decoded, and YAML does not allow it
+        return f"the control character {error.character:#04x}"
+    return f"the byte {error.character:#04x} at offset {error.position}"
 
 
 def _find_wrong_line(text: str, reason: str) -> str:

@@ -12,6 +12,7 @@ import msgspec
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.history.own_data import Place
+from straybit.quoting import gate
 from straybit.targets.compose.evidence.own_data_advice import suggest_move, suggest_volumes
 
 FORMAT = 1
@@ -78,7 +79,7 @@ def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
 def as_json(places: Sequence[DataPlace]) -> bytes:
     """Return the list as `init --data-json` writes it."""
     entries = []
-    for one in places:
+    for one in gate.mask_data(list(places)):
         entry = msgspec.structs.asdict(one)
         del entry["point"]
         entries.append(entry | {"place": one.place.name.lower(), "survives": one.survives})
