@@ -32,6 +32,7 @@ _URL = re.compile(
     r"(?P<scheme>[A-Za-z][\w+:]{0,40})://(?:(?P<login>[^\s/]*)@)?(?P<hosts>[^\s/?#]*)"
     r"(?P<path>[^\s?#]*)[?#]?(?P<query>\S*)"
 )
+_ROUTE = re.compile(rf"(?:/(?:[a-z]{{1,{MAX_WEAK_LENGTH}}}|v\d))+/?")
 _DATABASE_SCHEME = re.compile(r"postgres|mysql|mariadb|mongodb|sqlserver|mssql|clickhouse|amqp")
 
 
@@ -125,6 +126,8 @@ def _find_secrets_of_url(url: re.Match[str], names: ReadableNames) -> Iterator[s
     path, query = url["path"], url["query"]
     if not url["hosts"] and is_plain_path(path):
         path = ""  # a file, as in sqlite:////data/shop.db
+    if _is_own_address(url["hosts"], names) and _ROUTE.fullmatch(path):
+        path = ""  # the judges tell the calls of an application apart by their paths
     user, _, password = (url["login"] or "").partition(":")
     arguments = [pair.partition("=")[2] for pair in query.split("&")]
     for part in (user, password, path, *path.split("/"), query, *arguments):

@@ -132,9 +132,9 @@ def test_a_description_is_read_if_compose_can_read_it(content):
 @pytest.mark.parametrize(
     ("content", "cause"),
     [
-        ((HEAD + STATE).encode("latin-1"), "a.yaml is not in UTF-8: line 4 has the byte 0xe9"),
-        ((HEAD + STATE).encode("utf-16-le"), "a.yaml has null bytes, like UTF-16"),
-        (SERVICES.encode("utf-32"), "a.yaml is in UTF-32"),
+        ((HEAD + STATE).encode("latin-1"), "a.yaml is not UTF-8 text: it has the byte 0xe9"),
+        ((HEAD + STATE).encode("utf-16-le"), "a.yaml is not UTF-8 text.* Save it as UTF-8"),
+        (SERVICES.encode("utf-32"), "a.yaml is not UTF-8 text.* Save it as UTF-8"),
         ("# nothing yet\n", "a.yaml is empty"),
         (SERVICES.replace("  ", "\t"), "In a.yaml, line 2 is indented with a tab"),
         (HEAD + STATE.replace("  ", "\xa0\xa0"), r"line 3 has the space U\+00A0"),

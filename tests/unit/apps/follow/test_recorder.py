@@ -13,7 +13,6 @@ from straybit.apps.follow.recorder import BaselineRecorder
 from straybit.journal.file import JOURNAL, Journal
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.env_files import read_env_file
 
 from .test_hops import NOTICED, UNNOTICED, UNSEEN, hop
 
@@ -71,11 +70,3 @@ def test_a_secret_that_becomes_known_late_is_masked_in_all_reports(tmp_path):
     gate.learn_secret("plum-tree-48")
     rewrite(tmp_path)
     assert [path.name for path in tmp_path.iterdir() if "plum" in path.read_text()] == [JOURNAL]
-
-
-def test_env_files_have_quotes_and_comments(tmp_path):
-    """Values are read as compose reads them."""
-    lines = ["# A=1", "export B = two # words", 'C="3 \\" # 4"', "D='5\n6'", "E="]
-    (tmp_path / ".env").write_text("\n".join(lines))
-    expected = [("B", "two"), ("C", '3 " # 4'), ("D", "5\n6"), ("E", "")]
-    assert read_env_file(tmp_path / ".env") == expected

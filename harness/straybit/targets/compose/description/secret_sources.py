@@ -29,9 +29,12 @@ MAX_SECRET_BYTES = 256 * 1024
 _DATABASE_VARIABLE = re.compile(r"(?:^|_|^PG)(?:DB|DATABASE)(?:_?NAME)?$", re.IGNORECASE)
 _CREDENTIAL = re.compile(r"PASS|PWD|SECRET|TOKEN|(?:^|_)KEY_", re.IGNORECASE)
 _DATABASE_NAME = re.compile(r"[\w.-]+")
-_FOLDER_VARIABLE = re.compile(
-    r"(?:DIR|DIRECTORY|FOLDER|PATH|_FILE|(?:MEDIA|STATIC|STORAGE|DATA)_ROOT)$", re.IGNORECASE
+_PLACE_VARIABLE = re.compile(
+    r"(?:DIR|DIRECTORY|FOLDER|PATH|_FILE|(?:MEDIA|STATIC|STORAGE|DATA)_ROOT"
+    r"|(?:TABLE|SCHEMA|COLLECTION|BUCKET|QUEUE|TOPIC|STREAM)(?:_?NAME)?)$",
+    re.IGNORECASE,
 )
+"""Advice names these places of data, and the judges tell them apart by their names."""
 
 Variables = Sequence[tuple[str, str]]
 
@@ -141,10 +144,10 @@ def _list_databases(settings: Mapping[str, str], declared: Mapping[str, str]) ->
 
 
 def _find_names_among(variables: Variables) -> Iterator[str]:
-    """Yield the databases and the folders that variables name."""
+    """Yield the databases and other places of data that variables name."""
     for name, value in variables:
         yield database_in(value)
         is_database = _DATABASE_VARIABLE.search(name) and _DATABASE_NAME.fullmatch(value)
-        is_folder = _FOLDER_VARIABLE.search(name) and is_plain_path(value)
-        if (is_database or is_folder) and not _CREDENTIAL.search(name):
+        is_place = _PLACE_VARIABLE.search(name) and is_plain_path(value)
+        if (is_database or is_place) and not _CREDENTIAL.search(name):
             yield value

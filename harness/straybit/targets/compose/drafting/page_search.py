@@ -10,6 +10,7 @@ from http import HTTPStatus
 from urllib.parse import urljoin, urlsplit
 
 from straybit.backends.clock import LIVE
+from straybit.quoting import gate
 from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.description.callers import Page
@@ -118,5 +119,6 @@ class PageSearch:
                 linked = Page.parse(url._replace(query="", fragment="").geturl())
                 port = self.client.inner_port(self.service, linked.port)
                 is_own = linked.host == page.host and not url.query
-                if port in self.ports and (is_own or is_redirection):
+                has_secret = gate.mask_known(linked.path) != linked.path  # a draft would show it
+                if port in self.ports and (is_own or is_redirection) and not has_secret:
                     yield Page(port, linked.path, linked.host)

@@ -7,6 +7,8 @@ import re
 import textwrap
 from collections.abc import Iterable, Iterator
 
+from straybit.quoting import gate
+
 COMMENT_WIDTH = 94
 
 _PLAIN_SCALAR = re.compile(r"(?!(?:true|false|null)$)[a-z][\w.-]*", re.IGNORECASE | re.ASCII)
@@ -25,8 +27,8 @@ def sequence(names: Iterable[str | int]) -> str:
 
 
 def comment(text: str, *, indent: str = "") -> Iterator[str]:
-    """Yield the lines of a comment."""
-    printable = "".join(char if char.isprintable() else " " for char in text)
+    """Yield the lines of a comment. It may quote an error, so its secrets are masked."""
+    printable = "".join(char if char.isprintable() else " " for char in gate.mask_known(text))
     for line in textwrap.wrap(printable, COMMENT_WIDTH):
         yield f"{indent}# {line}"
 

@@ -1,0 +1,37 @@
+"""Only the temporary folders of processes that have exited count as abandoned."""
+
+import os
+import socket
+import subprocess
+import sys
+
+import pytest
+
+from straybit.backends.containers.temporary import find_abandoned_folders, make_folder
+
+MAKE = "from straybit.backends.containers.temporary import make_folder; make_folder('copy')"
+
+
+@pytest.fixture(autouse=True)
+def _private_place(tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+
+
+def test_only_the_folder_of_a_dead_process_is_found(tmp_path):
+    """A user's folder with a similar name, and a link, are not ours."""
+    subprocess.run([sys.executable, "-c", MAKE], check=True)
+    (dead,) = tmp_path.iterdir()
+    make_folder("copy")
+    (tmp_path / "straybit-out").mkdir()
+    (tmp_path / "straybit-link").symlink_to(dead)
+    assert find_abandoned_folders([tmp_path]) == [dead]
+
+
+def test_a_folder_from_before_a_reboot_is_found(tmp_path):
+    """A newer one may belong to a container, and one of another machine may be in use."""
+    owners = [socket.gethostname(), socket.gethostname(), "elsewhere"]
+    old, _new, foreign = (make_folder("copy", f"{host}/1/1/other-boot/1") for host in owners)
+    for file in (*old.iterdir(), *foreign.iterdir()):
+        os.utime(file, (0, 0))
+    assert find_abandoned_folders([tmp_path]) == [old]
