@@ -69,7 +69,8 @@ class Secrets:
         """Users and hosts, by their name or place. They are readable unless they are `_private`."""
         self._private: set[str] = set()
         # Looking up each position of a text here takes the same time for any number of secrets.
-        self._lengths_by_prefix: dict[str, set[int]] = {}
+        self._places_by_anchor: dict[str, set[tuple[int, int]]] = {}
+        """For a few characters of each secret: their offset in it, and its length."""
         self._fragments: set[str] = set()
 
     # -- learning ----------------------------------------------------------------------------------
@@ -108,12 +109,19 @@ class Secrets:
             return
         for form in filter(_is_distinctive, _spellings(secret)):
             self.values.add(form)
-            prefix = form[:MIN_SECRET_LENGTH]
-            self._lengths_by_prefix.setdefault(prefix, set()).add(len(form))
+            self._add_anchor(form)
         if len(self._fragments) < MAX_FRAGMENTS:
             for word in _WORD.findall(secret):
                 self._fragments.update(filter(looks_random, _fragments_of(word)))
         self.revision += 1
+
+    def _add_anchor(self, secret: str) -> None:
+        """Choose characters that no other secret has chosen, since many URLs begin alike."""
+        for offset in range(len(secret) - MIN_SECRET_LENGTH + 1):
+            anchor = secret[offset : offset + MIN_SECRET_LENGTH]
+            if anchor not in self._places_by_anchor:
+                break
+        self._places_by_anchor.setdefault(anchor, set()).add((offset, len(secret)))
 
     def add_private(self, secret: str) -> None:
         """Remember a secret that is known by its origin, even if it is the name of a user."""
@@ -199,12 +207,14 @@ class Secrets:
                     yield word.span()
 
     def _whole_secrets(self, text: str) -> Iterator[Span]:
-        for start in range(len(text) - MIN_SECRET_LENGTH + 1):
-            prefix = text[start : start + MIN_SECRET_LENGTH]
-            if prefix not in self._lengths_by_prefix:
+        anchors = self._places_by_anchor
+        for position in range(len(text) - MIN_SECRET_LENGTH + 1):
+            anchor = text[position : position + MIN_SECRET_LENGTH]
+            if anchor not in anchors:
                 continue
             # Iterate over a copy, because another thread may add a secret.
-            for length in tuple(self._lengths_by_prefix[prefix]):
+            for offset, length in tuple(anchors[anchor]):
+                start = max(0, position - offset)
                 candidate = text[start : start + length]
                 if candidate not in self.values or self._is_public(candidate):
                     continue

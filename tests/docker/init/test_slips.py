@@ -132,7 +132,7 @@ def test_a_description_is_read_if_compose_can_read_it(content):
 @pytest.mark.parametrize(
     ("content", "cause"),
     [
-        ((HEAD + STATE).encode("latin-1"), "a.yaml is not UTF-8 text: it has the byte 0xe9"),
+        ((HEAD + STATE).encode("latin-1"), "a.yaml is not UTF-8 text: line 4 has the byte 0xe9"),
         ((HEAD + STATE).encode("utf-16-le"), "a.yaml is not UTF-8 text.* Save it as UTF-8"),
         (SERVICES.encode("utf-32"), "a.yaml is not UTF-8 text.* Save it as UTF-8"),
         ("# nothing yet\n", "a.yaml is empty"),

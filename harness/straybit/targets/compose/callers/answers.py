@@ -37,7 +37,7 @@ class PageAnswer:
             urlsplit(location)
         except ValueError:
             location = ""
-        title = " ".join(parser.title.split())[:MAX_TITLE_LENGTH]
+        title = " ".join(parser.title.split())
         links = tuple(filter(None, [location, *parser.links]))
         return cls(status, location, title, links, tuple(parser.sources))
 
@@ -64,10 +64,11 @@ class PageAnswer:
     def describe_traits(self) -> dict[str, str]:
         """Return a phrase for each part that the same page is expected to keep."""
         target = urlsplit(self.location).path
+        title = gate.mask(self.title)[:MAX_TITLE_LENGTH]
         return {
             "status": f"status {self.status}",
             "location": f"a redirection to {target}" if target else "no redirection",
-            "title": f'the title "{self.title}"' if self.title else "no title",
+            "title": f'the title "{title}"' if title else "no title",
         }
 
     def traits(self) -> dict[str, object]:
@@ -75,7 +76,7 @@ class PageAnswer:
         return {
             "status": self.status if self.is_refusal else self.status // 100,
             "location": _without_numbers(urlsplit(self.location).path),
-            "title": _without_numbers(self.title),
+            "title": _without_numbers(self.title[:MAX_TITLE_LENGTH]),
         }
 
 

@@ -52,18 +52,20 @@ def why_unreadable(file: Path) -> str:
     if file.exists() and not file.is_file():
         return ""  # a pipe, which compose has read
     try:
-        decode_yaml(file.read_bytes())
+        data = file.read_bytes()
+        decode_yaml(data)
     except OSError as error:
         return f"cannot be opened: {error.strerror}."
     except ReaderError as error:
-        return f"is not UTF-8 text: it has {_describe_character(error)}. Save it as UTF-8."
+        return f"is not UTF-8 text: {_describe_character(error, data)}. Save it as UTF-8."
     return ""
 
 
-def _describe_character(error: ReaderError) -> str:
+def _describe_character(error: ReaderError, data: bytes) -> str:
     if error.encoding == "unicode":  # it was decoded, and YAML does not allow it
-        return f"the control character {error.character:#04x}"
-    return f"the byte {error.character:#04x} at offset {error.position}"
+        return f"it has the control character {error.character:#04x}"
+    line = data.count(b"\n", 0, error.position) + 1
+    return f"line {line} has the byte {error.character:#04x}"
 
 
 def _find_wrong_line(text: str, reason: str) -> str:
