@@ -17,6 +17,8 @@ from straybit.pytest_plugin.reports import REPEAT, is_reported
 
 _TEXTS = ("longrepr", "sections", "wasxfail", "user_properties", REPEAT)
 """The members of a report that have a traceback, captured output, a reason or a command."""
+_STRUCTURE = ("type", "style")
+"""The members of a traceback whose words pytest must read back, such as `short`."""
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)  # after everything has been added
@@ -45,5 +47,6 @@ def _mask_texts(value: Any, mask: Callable[[str], str]) -> Any:  # noqa: ANN401 
     if isinstance(value, list | tuple):
         return type(value)(_mask_texts(item, mask) for item in value)
     if isinstance(value, dict):
-        return {key: _mask_texts(item, mask) for key, item in value.items()}
+        texts = {key: item for key, item in value.items() if key not in _STRUCTURE}
+        return value | {key: _mask_texts(item, mask) for key, item in texts.items()}
     return value

@@ -72,6 +72,8 @@ class Secrets:
         self._places_by_anchor: dict[str, set[tuple[int, int]]] = {}
         """For a few characters of each secret: their offset in it, and its length."""
         self._fragments: set[str] = set()
+        self._by_head: dict[str, list[str]] = {}
+        self._by_tail: dict[str, list[str]] = {}
 
     # -- learning ----------------------------------------------------------------------------------
 
@@ -125,8 +127,14 @@ class Secrets:
 
     def add_private(self, secret: str) -> None:
         """Remember a secret that is known by its origin, even if it is the name of a user."""
+        if secret in self._private:
+            return
         self._private.add(secret)
         self.add(secret)
+        for form in _spellings(secret):
+            if len(form) > MIN_CUT_LENGTH:
+                self._by_head.setdefault(form[:MIN_CUT_LENGTH], []).append(form)
+                self._by_tail.setdefault(form[-MIN_CUT_LENGTH:], []).append(form)
         self.revision += 1
 
     def add_public(self, names: Iterable[str]) -> None:
@@ -175,8 +183,8 @@ class Secrets:
         return _replace(text, self._spans(text))
 
     def mask_known(self, text: str) -> str:
-        """Like `mask`, but only for known values, and for what is left of them beside `...`."""
-        return _replace(text, [*self._known_spans(text), *self._shortened_secrets(text)])
+        """Like `mask`, but only for the secrets whose value is known."""
+        return _replace(text, self._known_spans(text))
 
     def mask_bytes(self, data: bytes, *, is_excerpt: bool = False) -> bytes:
         """Return the data with `*` for each byte of a secret, so that offsets stay the same.
@@ -200,6 +208,8 @@ class Secrets:
     def _known_spans(self, text: str) -> Iterator[Span]:
         if self.values:
             yield from self._whole_secrets(text)
+        if self._private:
+            yield from self._shortened_secrets(text)
         if self._fragments:
             for word in _WORD.finditer(text):
                 is_known = not self._fragments.isdisjoint(_fragments_of(word[0]))
@@ -236,19 +246,16 @@ class Secrets:
                     yield len(text) - length, len(text)
 
     def _shortened_secrets(self, text: str) -> Iterator[Span]:
-        """Yield the spans of secrets whose middle is left out, as in `'s3cr3t-k...y-2024'`."""
-        dots = [match.span() for match in re.finditer(r"(?<=\S)\.\.\.(?=\S)", text)]
-        if not dots:
-            return
-        secrets = [secret for secret in tuple(self.values) if not self._is_public(secret)]
-        heads = {secret[:MIN_CUT_LENGTH] for secret in secrets}
-        tails = {secret[-MIN_CUT_LENGTH:] for secret in secrets}
-        for start, end in dots:
+        """Yield the spans of private secrets whose middle is left out, as by pytest."""
+        for dots in re.finditer(r"\.{3,}", text):
+            start, end = dots.span()
             for length in range(MIN_CUT_LENGTH, MAX_CUT_LENGTH):
                 before, after = text[max(0, start - length) : start], text[end : end + length]
-                if before[:MIN_CUT_LENGTH] in heads and any(s.startswith(before) for s in secrets):
+                with_head = self._by_head.get(before[:MIN_CUT_LENGTH], ())
+                if any(secret.startswith(before) for secret in with_head):
                     yield start - len(before), start
-                if after[-MIN_CUT_LENGTH:] in tails and any(s.endswith(after) for s in secrets):
+                with_tail = self._by_tail.get(after[-MIN_CUT_LENGTH:], ())
+                if any(secret.endswith(after) for secret in with_tail):
                     yield end, end + len(after)
 
 

@@ -1,11 +1,15 @@
 """No secret of an application is in what straybit prints or stores, or stays after a kill."""
 
 import subprocess
-from contextlib import suppress
+from contextlib import closing, suppress
 
 import psutil
 import pytest
 from outside import eventually, leftovers
+
+from straybit.backends.containers.engine import find_engine
+from straybit.quoting import gate
+from straybit.targets.compose.containers.application import Application
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 
@@ -86,11 +90,19 @@ def files_with_secrets(folder):
     return [path for path in files if MARK.encode() in path.read_bytes()]
 
 
+def test_the_earlier_value_of_a_running_container_is_masked(project):
+    """The file has changed since `up`."""
+    (project.folder / ".env").write_text(ENV.replace("canary7Fq2", "another-value"))
+    with closing(find_engine()) as engine:
+        Application(engine, [str(project.compose_file)])
+    assert gate.mask("canary7Fq2 another-value") == "*** ***"
+
+
 def test_init_prints_and_drafts_no_secret(project):
     """One is the name of a folder, and the front page links to another."""
     output = project.run("straybit init --file=compose.yaml --data-json=chaos-tests/data.json")
     assert "/srv/***" in output
-    assert MARK not in output
+    assert MARK not in output, output
     assert not files_with_secrets(project.folder / "chaos-tests")
 
 
@@ -100,7 +112,7 @@ def test_red_tests_side_by_side_report_no_secret(project):
     options = "-n 2 --showlocals --junitxml=out/junit.xml --straybit-report=out/report"
     output = project.run(f"{PYTEST} {options}", exit_codes=[1])
     assert "2 failed" in output
-    assert MARK not in output
+    assert MARK not in output, output
     assert not files_with_secrets(project.folder / "out")
     logs = [path.read_text() for path in project.folder.glob("out/report/logs/**/web.log")]
     assert logs

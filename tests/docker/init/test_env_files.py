@@ -1,11 +1,13 @@
 """Env files, as the real compose reads them. Nothing is started."""
 
+from contextlib import closing
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
 from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import Guardian
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.description.env_files import read_env_file
@@ -99,3 +101,12 @@ def test_an_error_has_the_file_and_the_cause_but_no_content(file, more, content,
     assert cause.format(file) in str(caught.value)
     everything = repr([caught.value, vars(caught.value), caught.value.__context__])
     assert "plum" not in everything.replace("\\", "").replace("x00", "")
+
+
+def test_a_file_that_breaks_during_a_run_is_not_quoted():
+    """Compose reads it again for each command."""
+    application = read(WEB)
+    Path(".env").write_text('MOTTO="plum')
+    with closing(Guardian()) as guardian, pytest.raises(EngineError) as caught:
+        guardian.do(application.compose("config"))
+    assert str(caught.value).endswith("line 1 of .env has a quote that is never closed")

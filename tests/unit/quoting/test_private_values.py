@@ -140,3 +140,4 @@ def test_what_pytest_leaves_of_a_long_value_is_masked():
     text = "log_in(password=word); assert 'old-plum-t...the-garden' == 'young-pe...r-tree'"
     shown = "log_in(password=word); assert '***...***' == 'young-pe...r-tree'"
     assert gate.mask_known(text) == shown
+    assert gate.mask("got old-plum-t...") == "got ***..."

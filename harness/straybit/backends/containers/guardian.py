@@ -24,6 +24,7 @@ from straybit.backends.containers.engine import (
     ask_docker,
     find_engine,
 )
+from straybit.backends.containers.env_errors import explain_env_error
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
 from straybit.backends.containers.new_volumes import NewVolumes, remove_unused
 from straybit.backends.containers.revival import Revival, revive
@@ -215,7 +216,12 @@ def _compose(call: ComposeCall) -> None:
             arguments.append(f"--file={added_file}")
         arguments += call.arguments
         error_prefix = f"docker compose {call.arguments[0]} failed"
-        ask_docker(arguments, env=call.env, budget_s=call.budget_s, what=error_prefix)
+        try:
+            ask_docker(arguments, env=call.env, budget_s=call.budget_s, what=error_prefix)
+        except EngineError as error:
+            if reason := explain_env_error(error.output):
+                raise EngineError(f"{error_prefix}: {reason}", reason) from None
+            raise
 
 
 def main() -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from straybit.quoting import gate
 from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
 from straybit.targets.compose.evidence.recent_logs import without_repetitions
 
@@ -51,3 +52,9 @@ def test_the_probes_do_not_push_an_error_out_of_the_quote():
     """Lines that differ only in numbers are one."""
     lines = ["no such table", *(f"12:00:{second} GET / 500" for second in range(40))]
     assert without_repetitions(lines) == ["no such table", "12:00:39 GET / 500"]
+
+
+def test_a_long_title_is_masked_before_it_is_cut():
+    """The cut would leave the beginning of the secret."""
+    gate.learn_secret("old-plum-tree")
+    assert "plum" not in page(f"{'x' * 90} old-plum-tree").describe_traits()["title"]

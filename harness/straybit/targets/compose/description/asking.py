@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import IO
 
 from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.backends.containers.env_errors import explain_env_error
 from straybit.quoting import gate
 from straybit.targets.compose.description.echoes import withhold_values
-from straybit.targets.compose.description.env_files import explain_env_error
 from straybit.targets.compose.description.files import read_text, with_referenced
 from straybit.targets.compose.description.unusable import explain_error
 
