@@ -14,7 +14,7 @@ import msgspec
 from straybit.backends.containers.engine import Engine, find_engine
 from straybit.backends.containers.leftovers import find_leftovers, remove
 from straybit.backends.containers.owner import RUN
-from straybit.backends.containers.temporary import find_abandoned_folders
+from straybit.backends.temporary import find_abandoned_folders
 from straybit.cli._options import emit, json_option
 from straybit.quoting.gate import quote
 from straybit.targets.compose.containers.application import CONFIG_FILES

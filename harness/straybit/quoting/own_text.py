@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import cache
 from pathlib import Path
 
-import straybit
 import straybit_faults
 
 _SUFFIXES = (".py", ".toml", ".j2")
@@ -21,6 +20,6 @@ def is_own_text(text: str) -> bool:
 
 @cache
 def _read_source() -> bytes:
-    folders = [Path(package.__path__[0]) for package in (straybit, straybit_faults)]
+    folders = [Path(__file__).parents[1], Path(straybit_faults.__file__).parent]
     files = [file for folder in folders for file in folder.rglob("*") if file.suffix in _SUFFIXES]
     return b"\0".join(file.read_bytes() for file in files)

@@ -13,7 +13,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
 from typing import Generic, TypeVar
 
-from straybit.backends.containers.temporary import temporary_folder
+from straybit.backends.temporary import temporary_folder
 from straybit.chaos.workload.connections.broker import Topics
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN
 from straybit.stores.own_data.weakest import Copied, without_auto

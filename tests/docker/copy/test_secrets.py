@@ -92,10 +92,10 @@ def files_with_secrets(folder):
 
 def test_the_earlier_value_of_a_running_container_is_masked(project):
     """The file has changed since `up`."""
-    (project.folder / ".env").write_text(ENV.replace("canary7Fq2", "another-value"))
+    (project.folder / ".env").write_text(ENV.replace("canary7Fq2", "pear7Zk3x"))
     with closing(find_engine()) as engine:
         Application(engine, [str(project.compose_file)])
-    assert gate.mask("canary7Fq2 another-value") == "*** ***"
+    assert gate.mask("canary7Fq2 pear7Zk3x") == "*** ***"
 
 
 def test_init_prints_and_drafts_no_secret(project):

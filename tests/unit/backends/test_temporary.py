@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
-from straybit.backends.containers.temporary import find_abandoned_folders, make_folder
+from straybit.backends.temporary import find_abandoned_folders, make_folder
 
-MAKE = "from straybit.backends.containers.temporary import make_folder; make_folder('copy')"
+MAKE = "from straybit.backends.temporary import make_folder; make_folder('copy')"
 
 
 @pytest.fixture(autouse=True)

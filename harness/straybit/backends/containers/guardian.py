@@ -28,7 +28,7 @@ from straybit.backends.containers.env_errors import explain_env_error
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
 from straybit.backends.containers.new_volumes import NewVolumes, remove_unused
 from straybit.backends.containers.revival import Revival, revive
-from straybit.backends.containers.temporary import temporary_folder
+from straybit.backends.temporary import temporary_folder
 
 _LOG = logging.getLogger(__name__)
 

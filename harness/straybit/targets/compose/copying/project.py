@@ -21,7 +21,7 @@ from straybit.backends.containers.guardian import (
 )
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
-from straybit.backends.containers.temporary import make_folder
+from straybit.backends.temporary import make_folder
 from straybit.chaos.history.visitor import names_visitor
 from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.application_copy import ApplicationCopy

@@ -13,7 +13,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError, find_engine
 from straybit.backends.containers.guardian import DockerCall, FolderRemoval, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN
-from straybit.backends.containers.temporary import make_folder
+from straybit.backends.temporary import make_folder
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size

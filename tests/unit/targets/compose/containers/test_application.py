@@ -40,7 +40,8 @@ def engine_with(*containers):
             if not key or (key in (one["Labels"] or {}) and value in ("", one["Labels"][key]))
         ]
 
-    return Engine(Mock(containers=listing), "unix:///engine.sock")
+    api = Mock(containers=listing, inspect_container=lambda id: {"Id": id})
+    return Engine(api, "unix:///engine.sock")
 
 
 @pytest.fixture
