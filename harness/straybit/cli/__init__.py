@@ -25,7 +25,7 @@ COMMANDS = {
     "diff": "compare two pytest runs, or two campaigns",
     "replay": "repeat a finding of any run, by its trial id or its flip id",
     "list": "list the names that other commands take",
-    "sweep": "remove containers that a killed run left behind",
+    "sweep": "remove the containers and temporary files that a killed run left behind",
     "snapshot": "restore or discard the snapshot of volumes that a killed run left behind",
     "proxy": "run only the proxy, with Toxiproxy's API and bit flips",
     "disrupt": "find out whether a request can take effect twice, or get lost",
