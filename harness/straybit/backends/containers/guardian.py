@@ -14,8 +14,6 @@ import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 import msgspec
@@ -26,9 +24,11 @@ from straybit.backends.containers.engine import (
     ask_docker,
     find_engine,
 )
+from straybit.backends.containers.env_errors import explain_env_error
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
 from straybit.backends.containers.new_volumes import NewVolumes, remove_unused
 from straybit.backends.containers.revival import Revival, revive
+from straybit.backends.temporary import temporary_folder
 
 _LOG = logging.getLogger(__name__)
 
@@ -208,15 +208,20 @@ def _tear_down(teardown: Teardown) -> None:
 
 
 def _compose(call: ComposeCall) -> None:
-    with TemporaryDirectory(prefix="straybit-") as folder:
+    with temporary_folder("compose") as folder:
         arguments = ["compose", "--progress", "quiet", *call.options]
         for number, text in enumerate(filter(None, [call.adjustments, call.added])):
-            added_file = Path(folder, f"compose-{number}.yaml")
+            added_file = folder / f"compose-{number}.yaml"
             added_file.write_text(text)
             arguments.append(f"--file={added_file}")
         arguments += call.arguments
         error_prefix = f"docker compose {call.arguments[0]} failed"
-        ask_docker(arguments, env=call.env, budget_s=call.budget_s, what=error_prefix)
+        try:
+            ask_docker(arguments, env=call.env, budget_s=call.budget_s, what=error_prefix)
+        except EngineError as error:
+            if reason := explain_env_error(error.output):
+                raise EngineError(f"{error_prefix}: {reason}", reason) from None
+            raise
 
 
 def main() -> None:

@@ -1,30 +1,47 @@
-"""Parse `.env` files to find secrets to redact. Compose parses the files separately."""
+"""Ask compose for the values in env files such as `.env`."""
 
 from __future__ import annotations
 
-import re
+import json
+import os
+from collections.abc import Sequence
+from functools import lru_cache
 from pathlib import Path
+from tempfile import TemporaryFile
 
-_ASSIGNMENT = re.compile(
-    r"""^[ \t]*(?:export[ \t]+)?(?P<name>[\w.-]+)[ \t]*[=:][ \t]*
-    (?: "(?P<double>(?:\\.|[^"\\])*)" | '(?P<single>[^']*)' | (?P<bare>.*) )""",
-    re.MULTILINE | re.VERBOSE,
-)
-_COMMENT = re.compile(r"\s+#.*")
+from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.targets.compose.description.links import settings_of
 
 
 def read_env_file(path: Path) -> list[tuple[str, str]]:
-    """Return the (name, value) pairs in a file, or an empty list if the file is unreadable."""
-    try:
-        text = path.read_text(encoding="utf-8-sig", errors="replace")
-    except OSError:
+    """Return the (name, value) pairs in a file, or an empty list if compose cannot read it."""
+    return read_env_files([path])
+
+
+def read_env_files(paths: Sequence[Path]) -> list[tuple[str, str]]:
+    """Like `read_env_file`, for files of which a later one may use the variables of the earlier."""
+    existing = [path.absolute() for path in paths if os.path.exists(path) and not path.is_dir()]  # noqa: PTH110 - it ignores files that this user may not see
+    if not existing:
         return []
-    return [(match["name"], _value_of(match)) for match in _ASSIGNMENT.finditer(text)]
+    versions = tuple((str(path), path.stat().st_mtime_ns) for path in existing)
+    try:
+        return list(_ask_for_values(versions))
+    except EngineError:
+        return []
 
 
-def _value_of(assignment: re.Match[str]) -> str:
-    if assignment["double"] is not None:
-        return re.sub(r'\\(["\\$])', r"\1", assignment["double"])
-    if assignment["single"] is not None:
-        return str(assignment["single"])
-    return _COMMENT.sub("", assignment["bare"]).strip()
+@lru_cache(maxsize=64)
+def _ask_for_values(versions: Sequence[tuple[str, int]]) -> Sequence[tuple[str, str]]:
+    """Give each file to a service of its own, whose environment then has the values."""
+    paths = [path for path, _ in versions]
+    services = {
+        f"file-{number}": {"image": "none", "env_file": path.replace("$", "$$")}
+        for number, path in enumerate(paths)
+    }
+    options = ["--project-name=straybit", "--file=-", *(f"--env-file={path}" for path in paths)]
+    with TemporaryFile() as file:
+        file.write(json.dumps({"services": services}).encode())
+        file.seek(0)
+        model = json.loads(ask_docker(["compose", *options, "config", "--format=json"], stdin=file))
+    settings = [settings_of(model["services"][name]) for name in services]
+    return [(name, value) for one in settings for name, value in one.items() if name]
