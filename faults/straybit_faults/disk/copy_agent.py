@@ -99,8 +99,11 @@ def _inspect(path: Path) -> protocol.SourceFacts:
         is_harmless = path.is_char_device() and path.stat().st_rdev in _MEMORY_DEVICES
         return protocol.SourceFacts(kind=kind, is_harmless=is_harmless)
     entries = islice(_walk(path), MAX_INSPECTED_ENTRIES)
-    has_socket = any(stat.S_ISSOCK(status.st_mode) for _, status in entries)
-    return protocol.SourceFacts(kind=kind, has_socket=has_socket)
+    types = {stat.S_IFMT(status.st_mode) for _, status in entries}
+    special_types = types - {stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK}
+    return protocol.SourceFacts(
+        kind=kind, has_socket=stat.S_IFSOCK in types, has_special_file=bool(special_types)
+    )
 
 
 def _measure(root: Path, request: protocol.MeasurePart) -> protocol.PartSize:

@@ -22,6 +22,8 @@ class SourceFacts(msgspec.Struct, frozen=True, kw_only=True):
     kind: MountKind
     is_harmless: bool = False
     has_socket: bool = False
+    has_special_file: bool = False
+    """A socket, a pipe or a device. A program can write to those in a read-only mount."""
 
 
 class PartSize(msgspec.Struct, frozen=True, kw_only=True):

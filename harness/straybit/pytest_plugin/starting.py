@@ -37,6 +37,7 @@ from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import attempts_of
 from straybit.pytest_plugin.fault_names import uses_fault
+from straybit.pytest_plugin.guarding import guard_test
 from straybit.pytest_plugin.reports import ClusterTest
 from straybit.pytest_plugin.with_writes import MARKER
 from straybit.target import Backend, System, Target
@@ -105,7 +106,7 @@ def get_system(
     *,
     item: pytest.Item,
 ) -> System:
-    """Return the running system of a target, for a test.
+    """Return the running system of a target, for a test. On a copy, guard the test.
 
     If it cannot start, fail the test with a one-line message.
     If its description is to blame, later tests fail in the same way without another attempt.
@@ -113,6 +114,7 @@ def get_system(
     from straybit.pytest_plugin.side_by_side.worker import WORKER  # noqa: PLC0415 - as below
     from straybit.targets.compose.copying.starters import CopyStarters  # noqa: PLC0415 - as below
     from straybit.targets.compose.system.host import ComposeHost  # noqa: PLC0415 - as below
+    from straybit.targets.compose.system.system import ComposeSystem  # noqa: PLC0415 - as below
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow, and the reference cluster does not need it
     from straybit.targets.start import ReusableSystem, start_reusable  # noqa: PLC0415 - as above
 
@@ -152,6 +154,8 @@ def get_system(
     else:
         if isinstance(host := reusable.system.backend, ComposeHost):
             host.has_company = attempts.has_company
+        if isinstance(reusable.system, ComposeSystem) and reusable.system.guard:
+            guard_test(item, reusable.system.guard)
         return reusable.system
     pytest.fail(reason, pytrace=False)
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO, Any, TypeVar
+from weakref import WeakSet
 
 import docker
 import docker.errors
@@ -25,6 +26,7 @@ from straybit.backends.containers.details import (
     parse_details,
     parse_summary,
 )
+from straybit.backends.containers.variables import OwnEnvironment, users_environment
 from straybit.backends.threads import DeferredSignals
 from straybit.inputs.advice import file_option
 
@@ -42,7 +44,8 @@ COMPOSE_TIMEOUT_S = 120.0
 """The default time limit for one run of the docker client."""
 VERSION_TIMEOUT_S = 20.0
 DEFAULT_HOST = "unix:///var/run/docker.sock"
-
+OWN_CLIENTS: WeakSet[docker.APIClient] = WeakSet()
+"""straybit's clients of the SDK. Unlike those of a test, they may reach the original of a copy."""
 
 _HINTS = (
     ("no such image", "make it with `straybit image`"),
@@ -195,6 +198,7 @@ def find_engine() -> Engine:
         )
         if address.host.startswith("unix://"):
             client.trust_env = False  # requests would search the environment for each call
+        OWN_CLIENTS.add(client)
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
         raise EngineError(_explain_no_connection(address.host, error), _message_of(error)) from None
@@ -228,9 +232,10 @@ def locate_engine() -> EngineAddress:
     2. The context that DOCKER_CONTEXT names.
     3. The client's current context, which is the local socket by default.
     """
-    if host := os.environ.get("DOCKER_HOST"):
-        return EngineAddress(host, _tls_from_environment(), {"DOCKER_CONTEXT": None})
-    name = os.environ.get("DOCKER_CONTEXT")
+    environment = users_environment()
+    if host := environment.get("DOCKER_HOST"):
+        return EngineAddress(host, _tls_from(environment), {"DOCKER_CONTEXT": None})
+    name = environment.get("DOCKER_CONTEXT")
     what = f"the docker context {name}" if name else "the current docker context"
     advice = "`docker context ls` lists the contexts; or name an engine in DOCKER_HOST"
     try:
@@ -246,17 +251,17 @@ def locate_engine() -> EngineAddress:
     )
 
 
-def _tls_from_environment() -> docker.TLSConfig | None:
+def _tls_from(environment: Mapping[str, str]) -> docker.TLSConfig | None:
     """Return the TLS settings of the environment.
 
     Unlike in the SDK, certificates alone do not turn TLS on.
     """
-    verify = os.environ.get("DOCKER_TLS_VERIFY")
-    if not verify and not os.environ.get("DOCKER_TLS"):
+    verify = environment.get("DOCKER_TLS_VERIFY")
+    if not verify and not environment.get("DOCKER_TLS"):
         return None
     folder = (
-        os.environ.get("DOCKER_CERT_PATH")
-        or os.environ.get("DOCKER_CONFIG")
+        environment.get("DOCKER_CERT_PATH")
+        or environment.get("DOCKER_CONFIG")
         or str(Path.home() / ".docker")
     )
     client_cert = f"{folder}/cert.pem", f"{folder}/key.pem"
@@ -280,7 +285,7 @@ def compose_version() -> str:
     argv = ["docker", "compose", "version", "--short"]
     try:
         output = _run_client(
-            argv, dict(os.environ), VERSION_TIMEOUT_S, "the compose plugin does not answer"
+            argv, users_environment(), VERSION_TIMEOUT_S, "the compose plugin does not answer"
         )
     except EngineError as error:
         if not error.reason:
@@ -333,13 +338,12 @@ def ask_docker(
     return _run_client(["docker", *arguments], variables, budget_s, what, stdin)
 
 
-def client_environment(extra: Mapping[str, str] = {}) -> dict[str, str]:
+def client_environment(extra: Mapping[str, str] = {}) -> OwnEnvironment:
     """Return the variables with which the docker client uses the engine of `find_engine`.
 
     straybit's own images are for the engine's architecture, so only compose gets another platform.
     """
-    merged = {**os.environ, **locate_engine().env, _PLATFORM: None, **extra}
-    return {name: value for name, value in merged.items() if value is not None}
+    return users_environment({**locate_engine().env, _PLATFORM: None, **extra})
 
 
 def _run_client(

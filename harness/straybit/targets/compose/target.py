@@ -32,6 +32,8 @@ from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.evidence.s3_endpoints import find_endpoints, remove_bucket
+from straybit.targets.compose.guard.guard import OriginalGuard
+from straybit.targets.compose.guard.traffic import advising, guarded
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_description
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.first_try import check_text, try_description
@@ -82,7 +84,11 @@ def start_compose(
     Raises TargetError and BackendError.
     """
     file = _require_file(target)
-    with closing(find_engine()) as engine, closing(CopyStarters()) as own_copies:
+    with (
+        closing(find_engine()) as engine,
+        closing(CopyStarters()) as own_copies,
+        ExitStack() as cleanup,
+    ):
         application = Application(engine, [str(file)])
         if len(application.files) > 1:  # the header has named the first
             announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
@@ -99,24 +105,21 @@ def start_compose(
         reach.check_reach(application, description, has_function=target.traffic is not None)
         # Tests in place change the original, so a seed would not last.
         starters = copies if copies and description.copy else own_copies
+        is_on_copy = description.copy or is_only_for_disaster
+        guard = cleanup.enter_context(closing(OriginalGuard(application))) if is_on_copy else None
         with behind_proxies(
             application,
             description,
-            _as_test(target, description, application.folder),
+            guarded(_as_test(target, description, application.folder), guard),
             say=announce,
             show_progress=LOG.info,
             names_replicas=True,
-            copies=starters if description.copy or is_only_for_disaster else None,
+            copies=starters if is_on_copy else None,
         ) as session:
             session.services.covers_replicas = True
             host = ComposeHost(session.services, session.proxies.server, seed)
             host.untested = untested
             session.disks.consult(calls=host.calls, save_points=host.save_points)
-
-            def learn() -> ComposeSystem:
-                system = compose_system(host, _sender(target, session.services, application.folder))
-                system.learn()
-                return system
 
             with ExitStack() as variables, _own_data(host, session.disks) as removal:
                 session.services.list_processes()  # some stores get longer to start
@@ -125,7 +128,9 @@ def start_compose(
                     store.is_temporary = session.disks.are_temporary
                     removal.callback(_remove_keys, host, store, session.disks)
                 variables.enter_context(prepared(session.services, description.commands["prepare"]))
-                system = session.repeat_if_excused(learn)
+                system = session.repeat_if_excused(
+                    partial(_learn, host, target, application.folder, guard)
+                )
                 session.services.list_processes()
                 if target.traffic is None:
                     system.found_as = os.path.relpath(file)
@@ -143,6 +148,18 @@ def start_compose(
                     yield system
                 finally:
                     system.restore_volumes()
+
+
+def _learn(
+    host: ComposeHost, target: Compose, folder: Path, guard: OriginalGuard | None
+) -> ComposeSystem:
+    """Return the system, after it has recorded its baseline."""
+    send = _sender(target, host.services, folder)
+    system = compose_system(host, send and guarded(send, guard))
+    system.guard = guard
+    with advising(guard):
+        system.learn()
+    return system
 
 
 def _require_file(target: Compose) -> Path:

@@ -10,6 +10,7 @@ from functools import partial
 
 from straybit.backends.containers.forwarder import PortForwarder
 from straybit.backends.containers.route import HOST
+from straybit.backends.containers.variables import overriding
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.containers.services import ComposeServices
@@ -17,10 +18,15 @@ from straybit.targets.compose.description.links import Model, published_ports
 from straybit_faults.proxy.address import format_address
 
 
+def address_variable(service: str, port: int) -> str:
+    """Return the name of the variable that leads to a port, such as STRAYBIT_WEB_8000."""
+    return re.sub(r"[^A-Z0-9]", "_", f"straybit_{service}_{port}".upper())
+
+
 def address_variables(model: Model) -> dict[str, tuple[str, int]]:
-    """Return the service and the port that each variable, such as STRAYBIT_WEB_8000, leads to."""
+    """Return the service and the port that each such variable leads to."""
     return {
-        re.sub(r"[^A-Z0-9]", "_", f"straybit_{name}_{port}".upper()): (name, port)
+        address_variable(name, port): (name, port)
         for name, service in model["services"].items()
         for port in published_ports(service)
     }
@@ -45,7 +51,8 @@ def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[Non
     of_compose = {"COMPOSE_FILE": str(copy.file), "COMPOSE_PROJECT_NAME": copy.project}
     takes_ports = not (services.description.copy or copy.original.summaries(*STARTED))
     with (
-        setting(of_compose | copy_addresses(services)),
+        overriding(of_compose),
+        setting(copy_addresses(services)),
         _on_original_ports(services) if takes_ports else nullcontext(),
     ):
         yield

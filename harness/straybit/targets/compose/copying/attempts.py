@@ -24,6 +24,7 @@ from straybit.targets.compose.copying.ways_out import with_borrowers
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.private_disks import PrivateDisks
 from straybit.targets.compose.errors import StartError
+from straybit.targets.compose.guard.ports import refuse_calls_to_original
 from straybit.waiting import waiting_for
 
 IN_PLACE = (
@@ -67,6 +68,7 @@ class CopyStarter:
         self, description: Description, guardian: Guardian, *, on_private_disks: bool
     ) -> CopyProject:
         """Return a copy that runs. The caller must close it."""
+        refuse_calls_to_original(self._original.application, description.may_call)
         if description.may_call != self._may_call:  # a service may fail only without those hosts
             self._begin(may_call=description.may_call)
         while True:

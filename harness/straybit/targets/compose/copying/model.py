@@ -1,5 +1,6 @@
 """The compose file of a copy. This module does no I/O.
 
+`keys` says what it takes over, and this module makes the values that are rewritten.
 Like the model that compose prints, it has `$$` for a dollar sign.
 """
 
@@ -7,10 +8,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
+from straybit.targets.compose.copying import keys
+from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.copying.mounts import MountPlan, Source, is_in_memory
+from straybit.targets.compose.copying.ways_out import has_driver
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.volumes import point_around
 from straybit_faults.disk.traces import move_addresses
@@ -18,21 +22,16 @@ from straybit_faults.disk.traces import move_addresses
 BRIDGE = "straybit-bridge"
 """The key of the network that stands in for the engine's default one."""
 
-_NEVER_COPIED = ("develop", "env_file")
-_NOT_WHEN_SEALED = (
-    "annotations",
-    "container_name",
-    "dns",
-    "dns_opt",
-    "dns_search",
-    "external_links",
-    "extra_hosts",
-    "label_file",
-    "labels",
-    "ports",
-)
 _LOCAL_LOGS = ("json-file", "local", "none")
-_OF_THE_FILE = ("name", "services", "volumes", "networks", "configs", "secrets", "models")
+_SECURITY_OPTIONS = (
+    "apparmor",
+    "disable",
+    "label",
+    "no-new-privileges",
+    "seccomp",
+    "writable-cgroups",
+)
+"""With `systempaths`, root could write to the settings of the host's kernel."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,6 +46,11 @@ class ServiceFacts:
     defaults: Mapping[str, str] = field(default_factory=dict)
     """The variables that keep it from calling its makers."""
     added_volumes: Collection[str] = ()
+
+    @property
+    def has_image(self) -> bool:
+        """Whether the engine has its image, which the copy must then neither pull nor build."""
+        return bool(self.container_names or self.image_config)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,13 +85,23 @@ class CopyModel:
     def build(self) -> dict[str, Any]:
         """Return the content of the file."""
         services = {name: self._service(name) for name in self.facts}
-        model = {key: self.original[key] for key in _OF_THE_FILE if key in self.original}
-        model |= {"name": self.project, "services": services, "volumes": self._volumes(services)}
-        if self.seal is not None:
-            names = self.seal.networks
-            model["networks"] = {key: {"name": names[key], "external": True} for key in names}
-            model["configs"] = self._moved(model.get("configs") or {})
-        return model
+        assert self.seal is not None
+        networks = self.seal.networks
+        return {
+            "name": self.project,
+            "services": services,
+            "volumes": self._volumes(services),
+            "networks": {key: {"name": networks[key], "external": True} for key in networks},
+            "configs": self._moved(self._contents("configs")),
+            "secrets": self._contents("secrets"),
+        }
+
+    def _contents(self, kind: str) -> dict[str, Any]:
+        return {
+            name: keys.passing(content, keys.CONTENTS[kind])
+            for name, content in (self.original.get(kind) or {}).items()
+            if not has_driver(kind, content)
+        }
 
     def _moved(self, value: Model) -> dict[str, Any]:
         subnets = self.seal.subnets if self.seal else {}
@@ -96,10 +110,11 @@ class CopyModel:
 
     def _volumes(self, services: Mapping[str, Model]) -> dict[str, Any]:
         declared = self.original.get("volumes") or {}
-        mounts = (mount for one in services.values() for mount in one.get("volumes") or ())
-        keys = {one["source"] for one in mounts if one["type"] == "volume" and one.get("source")}
+        containers = (one for service in services.values() for one in with_hooks(service))
+        mounts = (mount for one in containers for mount in one.get("volumes") or ())
+        used = {one["source"] for one in mounts if one["type"] == "volume" and one.get("source")}
         volumes: dict[str, Any] = {}
-        for key in sorted(keys):
+        for key in sorted(used):
             if key not in self.volumes:
                 volumes[key] = {"name": declared[key]["name"], "external": True}
                 continue
@@ -111,27 +126,48 @@ class CopyModel:
     def _service(self, name: str) -> dict[str, Any]:
         facts = self.facts[name]
         old = self.original["services"][name]
-        service = {key: value for key, value in old.items() if key not in _NEVER_COPIED}
-        service["environment"] = _environment(old, facts)
-        if self.seal is not None:
-            service = self._sealed(self._moved(service), facts, self.seal)
+        service = self._container(old, keys.SERVICE, facts)
         service["image"] = facts.image
         service["volumes"] = self._mounts(name)
-        if facts.container_names:
-            service.pop("build", None)
-            service.pop("scale", None)
+        if facts.has_image:
             service["pull_policy"] = "never"
+        elif "build" in old:
+            service["build"] = self._build(old["build"])
+            if "image" not in old:  # it is built, under the name that compose would give it
+                service["pull_policy"] = "never"
+        if facts.container_names:
+            service.pop("scale", None)
             replicas = len(facts.container_names)
             service["deploy"] = {**(service.get("deploy") or {}), "replicas": replicas}
-        elif "image" not in old:  # it is built, under the name that compose would give it
-            service.setdefault("pull_policy", "never")
+        if hooks := old.get("pre_start"):
+            service["pre_start"] = [self._hook(hook, name) for hook in hooks]
         if name in self.wanted:
             service.pop("profiles", None)
         return _depending_only_on(self.wanted if name in self.wanted else self.facts, service)
 
+    def _hook(self, old: Model, name: str) -> dict[str, Any]:
+        """What a hook does not set, compose takes from the copy of its service."""
+        facts = replace(self.facts[name], container_names=())
+        hook = self._container(old, keys.CONTAINER_HOOK, facts)
+        hook["volumes"] = self.plan.mounts_of(old, self.files)
+        is_same_image = old.get("image") in (None, self.original["services"][name].get("image"))
+        hook["image"] = facts.image if is_same_image else old["image"]
+        hook["pull_policy"] = "never" if is_same_image and facts.has_image else "missing"
+        own_keys = {*old, "networks"} if "network_mode" in old else old
+        return {key: value for key, value in hook.items() if key in own_keys}
+
+    def _build(self, old: Model) -> dict[str, Any]:
+        """Another service is a context only if it is built, too."""
+        contexts = dict(old.get("additional_contexts") or {})
+        for name, facts in self.facts.items():
+            for key, context in contexts.items():
+                if context == f"service:{name}" and facts.has_image:
+                    contexts[key] = f"docker-image://{facts.image}"
+        return {**keys.passing(old, keys.BUILD), "additional_contexts": contexts}
+
     def _mounts(self, name: str) -> list[dict[str, Any]]:
         facts = self.facts[name]
-        mounts = self.plan.mounts_of(name, self.files)
+        mounts = self.plan.mounts_of(self.original["services"][name], self.files)
         of_image = facts.image_config.get("Volumes") or ()
         points = [*(mount["target"] for mount in mounts), *of_image]
         for point in facts.added_volumes:
@@ -139,21 +175,28 @@ class CopyModel:
                 mounts.append({"type": "volume", "target": _escaped(point)})
         return mounts
 
-    def _sealed(self, old: Model, facts: ServiceFacts, seal: Seal) -> dict[str, Any]:
-        service = {key: value for key, value in old.items() if key not in _NOT_WHEN_SEALED}
+    def _container(self, settings: Model, table: keys.Table, facts: ServiceFacts) -> dict[str, Any]:
+        """Return the part of a service or a hook that they have in common."""
+        seal = self.seal
+        assert seal is not None
+        old = self._moved({**settings, "environment": _environment(settings, facts)})
+        service = keys.passing(old, table)
+        service["environment"] = old["environment"]
+        options = old.get("security_opt") or ()
+        service["security_opt"] = [one for one in options if one.startswith(_SECURITY_OPTIONS)]
         # A balancer or an updater of the user's would adopt a container with its labels.
         of_image = dict.fromkeys(facts.image_config.get("Labels") or (), "")
         service["labels"] = of_image | {key: _escaped(one) for key, one in seal.labels.items()}
-        if deploy := service.get("deploy"):
-            service["deploy"] = {key: value for key, value in deploy.items() if key != "labels"}
-        if (old.get("logging") or {}).get("driver") not in _LOCAL_LOGS:
-            service["logging"] = {"driver": "json-file"}  # another driver may send it elsewhere
-        if keys := networks_of(old):
+        logging = old.get("logging") or {}
+        is_local = logging.get("driver") in _LOCAL_LOGS  # another driver may send it elsewhere
+        service["logging"] = logging if is_local else {"driver": "json-file"}
+        if networks := _own_networks(old):
             service.pop("network_mode", None)
             names = [*facts.container_names, *filter(None, [old.get("container_name")])]
             places = old.get("networks") or {}
-            service["networks"] = {key: _place(places.get(key) or {}, names) for key in keys}
-            service["dns"] = [*filter(self._is_inside, old.get("dns") or ()), seal.gates[keys[0]]]
+            service["networks"] = {key: _place(places.get(key) or {}, names) for key in networks}
+            servers = filter(self._is_inside, old.get("dns") or ())
+            service["dns"] = [*servers, seal.gates[networks[0]]]
             service["dns_search"] = old.get("dns_search") or ["."]
             hosts = extra_hosts_of(old).items()
             service["extra_hosts"] = [f"{one}={to}" for one, to in hosts if self._is_inside(to)]
@@ -168,7 +211,13 @@ class CopyModel:
 
 
 def networks_of(service: Model) -> list[str]:
-    """Return the keys of the networks in which the copy of a service has an address."""
+    """Return the keys of the networks in which the copy of a service or a hook has an address."""
+    service, *hooks = with_hooks(service)
+    with_own = [hook for hook in hooks if hook.keys() & {"networks", "network_mode"}]
+    return [key for settings in (service, *with_own) for key in _own_networks(settings)]
+
+
+def _own_networks(service: Model) -> list[str]:
     mode = service.get("network_mode") or ""
     if mode == "none" or mode.startswith("service:"):
         return []
@@ -193,7 +242,7 @@ def extra_hosts_of(service: Model) -> dict[str, str]:
 
 def _place(old: Model, names: Collection[str]) -> dict[str, Any]:
     """A service may be called by the name of its container, which the original keeps."""
-    place = {key: old[key] for key in ("ipv4_address", "mac_address", "priority") if key in old}
+    place = keys.passing(old, keys.PLACE_IN_NETWORK)
     return place | {"aliases": list(dict.fromkeys([*(old.get("aliases") or ()), *names]))}
 
 

@@ -16,6 +16,9 @@ from typing import Any, NamedTuple
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails, Mount
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.targets.compose.copying import keys
+from straybit.targets.compose.copying.hooks import with_hooks
+from straybit.targets.compose.copying.ways_out import find_users_of_drivers
 from straybit.targets.compose.description.links import Model
 from straybit_faults.disk.copy_protocol import SourceFacts
 
@@ -39,7 +42,7 @@ class Source(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Use:
-    """A mount of a service. That of an anonymous volume belongs to one `container`."""
+    """A mount of a service or its hook. An anonymous volume belongs to one `container`."""
 
     service: str
     point: str
@@ -81,9 +84,10 @@ def list_uses(model: Model, containers: Mapping[str, ContainerDetails]) -> list[
     """Return all mounts that have files on a disk. `containers` show the anonymous volumes."""
     uses = []
     for name, service in model["services"].items():
-        for mount in service.get("volumes") or ():
-            if source := _source_of(mount, model):
-                uses.append(_use_of(name, mount, source))
+        for settings in with_hooks(service):
+            for mount in settings.get("volumes") or ():
+                if source := _source_of(mount, model):
+                    uses.append(_use_of(name, mount, source))
     declared = {use.source for use in uses}
     for name, container in containers.items():
         uses += [use for use in _anonymous_uses(name, container) if use.source not in declared]
@@ -186,7 +190,7 @@ class MountPlan:
             use.service: f"it mounts {use.source.name}, which leads to the engine or its host"
             for use in uses
             if self._leads_out(use.source)
-        }
+        } | dict(find_users_of_drivers(model))
         """A clause for each service that has such a mount."""
         storing = [source for source in self._uses if not self._stores_nothing(source)]
         self._written = [source for source in storing if self._is_written(source)]
@@ -219,7 +223,7 @@ class MountPlan:
     def _is_copied(self, source: Source) -> bool:
         """The engine would create a source that is missing."""
         facts = self._facts.get(source)
-        if facts is None or facts.has_socket or source in self._written:
+        if facts is None or facts.has_special_file or source in self._written:
             return True
         if any(use.is_private for use in self._uses[source]):
             return True
@@ -251,14 +255,15 @@ class MountPlan:
         """Let all services read the original of a part, and none write to it."""
         del self.parts[part.source]
 
-    def mounts_of(self, name: str, files: Mapping[Source, str]) -> list[dict[str, Any]]:
-        """Return the `volumes` of a service. `files` has the path of each copied file."""
+    def mounts_of(self, settings: Model, files: Mapping[Source, str]) -> list[dict[str, Any]]:
+        """Return the `volumes` of a service or a hook. `files` has the path of each copied file."""
         mounts = {}
         inner: dict[str, dict[str, Any]] = {}
-        for mount in self._model["services"][name].get("volumes") or ():
+        for declared in settings.get("volumes") or ():
+            mount = keys.passing(declared, keys.MOUNT)
             source = _source_of(mount, self._model)
             if source is None or self._stores_nothing(source):
-                mounts[_point_of(mount)] = dict(mount)
+                mounts[_point_of(mount)] = mount
             elif (part := self.parts.get(source)) is None:
                 mounts[_point_of(mount)] = _as_shared(mount)
             else:

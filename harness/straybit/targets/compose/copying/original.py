@@ -16,6 +16,7 @@ from straybit.chaos.errors import TargetError
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.programs import command_lines, guess_store
+from straybit.targets.compose.copying.keys import require_known_keys
 from straybit.targets.compose.copying.measuring import measure_usage
 from straybit.targets.compose.copying.mounts import find_other_mounts
 from straybit.targets.compose.copying.ways_out import lenders_of
@@ -35,6 +36,7 @@ class Original:
         }
         self.running = {name: one for name, one in self.containers.items() if one.state.running}
         self.model = self._read_model()
+        require_known_keys(self.model)
 
     def _read_model(self) -> Model:
         model = self.application.model

@@ -3,45 +3,87 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import product
 
+from straybit.targets.compose.copying import keys
+from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.description.links import Model
 
 _NAMESPACES = ("network_mode", "pid", "ipc")
-_CAPABILITIES = {"SYS_ADMIN", "SYS_MODULE", "SYS_RAWIO", "DAC_READ_SEARCH", "ALL"}
-"""Those with which a container can get at the files of its host."""
+_MOUNT_TYPES = ("bind", "volume", "tmpfs", "image")
+_CAPABILITIES = {
+    *("AUDIT_CONTROL", "AUDIT_READ", "AUDIT_WRITE", "BLOCK_SUSPEND", "CHECKPOINT_RESTORE", "CHOWN"),
+    *("DAC_OVERRIDE", "FOWNER", "FSETID", "IPC_LOCK", "IPC_OWNER", "KILL", "LEASE"),
+    *("LINUX_IMMUTABLE", "MAC_OVERRIDE", "MKNOD", "NET_ADMIN", "NET_BIND_SERVICE", "NET_BROADCAST"),
+    *("NET_RAW", "PERFMON", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYSLOG", "SYS_BOOT"),
+    *("SYS_CHROOT", "SYS_NICE", "SYS_PACCT", "SYS_PTRACE", "SYS_RESOURCE", "SYS_TTY_CONFIG"),
+    "WAKE_ALARM",
+}
+"""With these, a container cannot change the files, the kernel or the clock of its host."""
 
 
 def find_ways_out(service: Model) -> Iterator[str]:
-    """Yield each such setting as a clause, such as "it is `privileged`". This ignores mounts."""
-    for key in _NAMESPACES:
-        mode = service.get(key) or ""
-        if mode == "host":
-            yield f"it has `{key}: host`"
-        elif mode.startswith("container:"):
-            yield f"its `{key}` is that of a container outside the application"
-    if any(entry.startswith("container:") for entry in service.get("volumes_from") or ()):
-        yield "it has the volumes of a container outside the application"
-    hooks = [*(service.get("post_start") or ()), *(service.get("pre_stop") or ())]
-    if any(one.get("privileged") for one in (service, *hooks)):
-        yield "it is `privileged`"
-    for key in ("devices", "device_cgroup_rules", "use_api_socket", "provider", "models"):
-        if service.get(key):
-            yield f"it has `{key}`"
-    for capability in dangerous_capabilities(service.get("cap_add") or ()):
-        yield f"it has the capability {capability}"
+    """Yield each such setting as a clause, such as "it has `devices`". This ignores paths."""
+    for setting in keys.list_settings(service, keys.SERVICE):
+        if setting.value and setting.treatment is keys.WAY_OUT:
+            yield f"it has `{setting.path}`"
+        elif setting.value and setting.treatment is keys.BY_VALUE:
+            yield from _judge_value(setting)
+
+
+def _judge_value(setting: keys.Setting) -> Iterator[str]:
+    path, value = setting.path, setting.value
+    match setting.key:
+        case "network_mode" | "pid" | "ipc" if value.startswith("container:"):
+            yield f"its `{path}` is that of a container outside the application"
+        case "network_mode" | "pid" | "ipc" if value == "host":
+            yield f"it has `{path}: host`"
+        case "volumes_from" if any(entry.startswith("container:") for entry in value):
+            yield f"its `{path}` names a container outside the application"
+        case "cap_add":
+            for capability in dangerous_capabilities(value):
+                yield f"it has the capability {capability}"
+        case "type" if value not in _MOUNT_TYPES:
+            yield f"it has a mount of the type {value}"
+        case "device_ids" if any(map(_is_other_than_gpu, value)):
+            yield f"its `{path}` names a device that is no GPU"
+
+
+def _is_other_than_gpu(device: str) -> bool:
+    """A name of the Container Device Interface, `VENDOR/CLASS=NAME`, can stand for any device."""
+    kind, has_name, _ = device.partition("=")
+    return bool(has_name) and not kind.endswith("/gpu")
 
 
 def dangerous_capabilities(added: Iterable[str]) -> list[str]:
-    """Return those of some capabilities that lead out of a container."""
-    return sorted({one.upper().removeprefix("CAP_") for one in added} & _CAPABILITIES)
+    """Return the capabilities among `added` that may lead out of a container."""
+    return sorted({one.upper().removeprefix("CAP_") for one in added} - _CAPABILITIES)
+
+
+def has_driver(kind: str, content: Model) -> bool:
+    """Return whether a plugin of the engine provides one of the `configs` or `secrets`."""
+    settings = keys.list_settings(content, keys.CONTENTS[kind])
+    return any(one.value and one.treatment is keys.WAY_OUT for one in settings)
+
+
+def find_users_of_drivers(model: Model) -> Iterator[tuple[str, str]]:
+    """Yield each service that has such a config or secret, with a clause."""
+    for name, service in model["services"].items():
+        for container, kind in product(with_hooks(service), keys.CONTENTS):
+            for grant in container.get(kind) or ():
+                if has_driver(kind, model[kind][grant["source"]]):
+                    yield name, f"it uses `{kind}.{grant['source']}`, which has a driver"
 
 
 def lenders_of(service: Model) -> list[str]:
-    """Return the services whose namespaces or volumes a service uses."""
-    modes = (service.get(key) or "" for key in _NAMESPACES)
-    lenders = [mode.removeprefix("service:") for mode in modes if mode.startswith("service:")]
-    entries = (one for one in service.get("volumes_from") or () if not one.startswith("container:"))
-    return lenders + [entry.partition(":")[0] for entry in entries]
+    """Return the services whose namespaces or volumes a service or one of its hooks uses."""
+    lenders = []
+    for container in with_hooks(service):
+        modes = (container.get(key) or "" for key in _NAMESPACES)
+        lenders += [mode.removeprefix("service:") for mode in modes if mode.startswith("service:")]
+        entries = container.get("volumes_from") or ()
+        lenders += [one.partition(":")[0] for one in entries if not one.startswith("container:")]
+    return lenders
 
 
 def with_borrowers(reasons: Mapping[str, str], services: Model) -> dict[str, str]:

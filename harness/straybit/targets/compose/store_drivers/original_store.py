@@ -29,6 +29,7 @@ from straybit.stores.own_data.watch import READ_TIMEOUT_S, read_few, read_volati
 from straybit.stores.survey import survey_store
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.guard.interception import reading_original
 from straybit.targets.compose.network.node_names import container_of
 
 _Route = Callable[[str, int], tuple[str, int]]
@@ -87,7 +88,8 @@ def _open_route(services: ComposeServices) -> Iterator[_Route]:
     """Its containers are reached from the engine's host. No container joins their namespaces."""
     engine = services.application.engine
     if has_bridge_here(engine):
-        yield lambda address, port: (address, port)
+        with reading_original():
+            yield lambda address, port: (address, port)
         return
     with closing(open_tunnel(proxy_image(engine, lambda _: None))) as tunnel:
         yield lambda address, port: (HOST, tunnel.open_to(address, port))

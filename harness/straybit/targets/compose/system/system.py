@@ -50,6 +50,7 @@ from straybit.targets.compose.evidence.damage_memory import find_earlier_damage,
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
+from straybit.targets.compose.guard.guard import OriginalGuard
 from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
@@ -105,6 +106,8 @@ class ComposeSystem(InstrumentedSystem):
     """How long a new application would take, if one may replace this. No repair gets longer."""
     is_only_for_disaster = False
     """Whether it is sealed, although its description does not ask for that."""
+    guard: OriginalGuard | None = None
+    """What keeps a test from the original, if this is a copy."""
 
     def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:
         self.backend = host

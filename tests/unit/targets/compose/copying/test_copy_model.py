@@ -15,7 +15,7 @@ from straybit.targets.compose.description.reach import AllowedHost, parse_hosts
 from straybit_faults.disk.copy_protocol import SourceFacts
 
 FOLDER = SourceFacts(kind="folder")
-WITH_SOCKET = SourceFacts(kind="folder", has_socket=True)
+WITH_SOCKET = SourceFacts(kind="folder", has_socket=True, has_special_file=True)
 
 
 def bind(source, target, *, read_only=False):
@@ -96,11 +96,10 @@ def test_nested_folders_show_the_same_files():
 def test_the_project_shows_the_settings_of_a_store():
     """They are the application's migrations, too."""
     db = {"volumes": [bind("/shop/migrations", "/initdb")]}
-    plan = plan_of(
-        {"services": {"app": {"volumes": [bind("/shop", "/app")]}, "db": db}}, (), ["db"]
-    )
+    app = {"volumes": [bind("/shop", "/app")]}
+    plan = plan_of({"services": {"app": app, "db": db}}, (), ["db"])
     plan.with_settings = {Source("/shop/migrations", is_volume=False)}
-    assert "/app/migrations" in [mount["target"] for mount in plan.mounts_of("app", {})]
+    assert "/app/migrations" in [mount["target"] for mount in plan.mounts_of(app, {})]
 
 
 def test_a_private_label_is_not_put_on_the_original():

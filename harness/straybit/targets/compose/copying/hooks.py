@@ -1,0 +1,10 @@
+"""The hooks that run in containers of their own. This module does no I/O."""
+
+from __future__ import annotations
+
+from straybit.targets.compose.description.links import Model
+
+
+def with_hooks(service: Model) -> list[Model]:
+    """Return the settings of a service, and then those of each of its `pre_start` hooks."""
+    return [service, *(service.get("pre_start") or ())]

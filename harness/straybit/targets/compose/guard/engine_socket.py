@@ -1,0 +1,131 @@
+"""A socket that passes requests on to the engine, unless they are refused.
+
+Each connection carries one request, so only its head and its settings have to be understood.
+What follows them, such as an archive or the terminal of `docker exec`, is copied as it is.
+"""
+
+from __future__ import annotations
+
+import json
+import socket
+import socketserver
+import subprocess
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler
+from io import BufferedIOBase
+from pathlib import Path
+from tempfile import mkdtemp
+
+from straybit.backends.containers.engine import EngineError, client_environment
+from straybit.backends.containers.guardian import FolderRemoval, Guardian
+from straybit.targets.compose.guard.rules import Request
+
+CHUNK_BYTES = 256 * 1024
+POLL_INTERVAL_S = 0.1
+
+ExplainRefusal = Callable[[Request, bytes], str]
+
+
+class _Server(socketserver.ThreadingUnixStreamServer):
+    daemon_threads = True
+    request_queue_size = socket.SOMAXCONN
+
+    def __init__(self, path: Path, host: str, explain_refusal: ExplainRefusal) -> None:
+        super().__init__(str(path), _Handler)
+        self.host = host
+        self.explain_refusal = explain_refusal
+
+
+@contextmanager
+def engine_socket(host: str, explain_refusal: ExplainRefusal) -> Iterator[str]:
+    """Serve during the block, and yield the value for DOCKER_HOST. `host` is the engine's."""
+    with closing(Guardian()) as guardian:
+        folder = mkdtemp(prefix="straybit-guard-", dir="/tmp")  # a socket's path must be short
+        guardian.set_undo("socket", [FolderRemoval(folder)])
+        path = Path(folder, "docker.sock")
+        with _Server(path, host, explain_refusal) as server:
+            serve = partial(server.serve_forever, POLL_INTERVAL_S)
+            threading.Thread(target=serve, name="straybit-guard", daemon=True).start()
+            try:
+                yield f"unix://{path}"
+            finally:
+                server.shutdown()
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: _Server
+
+    def handle(self) -> None:
+        with suppress(OSError):  # the client or the engine has gone
+            self.raw_requestline = self.rfile.readline(CHUNK_BYTES)
+            if self.parse_request():
+                self._answer()
+
+    def log_message(self, *_: object) -> None:
+        """Keep the output of a test free of this."""
+
+    def _answer(self) -> None:
+        request = Request.parse(self.command, self.path)
+        size = int(self.headers.get("Content-Length", 0)) if request.has_settings else 0
+        body = self.rfile.read(size)
+        try:
+            refusal = self.server.explain_refusal(request, body)
+        except (EngineError, ValueError) as error:
+            refusal = f"straybit cannot tell whether this concerns your own application: {error}"
+        if refusal:
+            self._refuse(refusal)
+        else:
+            self._pass_on(body)
+
+    def _refuse(self, message: str) -> None:
+        reply = json.dumps({"message": message}).encode()
+        self.send_response(HTTPStatus.FORBIDDEN)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(reply)))
+        self.end_headers()
+        self.wfile.write(reply)
+        self.connection.shutdown(socket.SHUT_WR)
+        while self.rfile.read(CHUNK_BYTES):  # a client reads the reply only after its upload
+            pass
+
+    def _pass_on(self, body: bytes) -> None:
+        # Even a request for an upgrade must be the last one, since the engine may decline that.
+        self.headers["Connection"] = "close"
+        lines = [self.requestline, *(f"{name}: {value}" for name, value in self.headers.items())]
+        with _connect(self.server.host) as engine, engine.makefile("rb") as replies:
+            engine.sendall("\r\n".join([*lines, "", ""]).encode("latin-1") + body)
+            upload = threading.Thread(target=_copy, args=(self.rfile, engine), daemon=True)
+            upload.start()
+            _copy(replies, self.connection)
+            upload.join()
+
+
+@contextmanager
+def _connect(host: str) -> Iterator[socket.socket]:
+    """The docker client connects to an engine that needs TCP, TLS or SSH."""
+    with ExitStack() as stack:
+        if host.startswith("unix://"):
+            near = stack.enter_context(socket.socket(socket.AF_UNIX))
+            near.connect(host.removeprefix("unix://"))
+        else:
+            near, far = map(stack.enter_context, socket.socketpair())
+            command = ["docker", "system", "dial-stdio"]
+            client = subprocess.Popen(
+                command, stdin=far.fileno(), stdout=far.fileno(), env=client_environment()
+            )
+            stack.enter_context(client)
+            stack.callback(client.kill)
+            far.close()
+        yield near
+
+
+def _copy(source: BufferedIOBase, sink: socket.socket) -> None:
+    with suppress(OSError):
+        while data := source.read1(CHUNK_BYTES):
+            sink.sendall(data)
+    with suppress(OSError):
+        sink.shutdown(socket.SHUT_WR)

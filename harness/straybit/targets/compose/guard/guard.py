@@ -1,0 +1,107 @@
+"""The guard of one application."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
+from functools import cached_property
+
+from straybit.backends.containers.variables import overriding
+from straybit.targets.announce import announce
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.guard import interception
+from straybit.targets.compose.guard.engine_socket import engine_socket
+from straybit.targets.compose.guard.inventory import read_property
+from straybit.targets.compose.guard.landlock import ConfinedThread
+from straybit.targets.compose.guard.ports import OriginalPorts, read_ports
+from straybit.targets.compose.guard.rules import Property, Request
+
+_OF_OTHER_ENGINES = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
+
+
+class OriginalGuard:
+    """Refuses the user's code what would reach an application. Thread-safe. Call `close`."""
+
+    def __init__(self, original: Application) -> None:
+        self._original = original
+        self._lock = threading.RLock()
+        self._block_count = 0
+        self._activation = ExitStack()
+        self._cleanup = ExitStack()
+        self._ports = OriginalPorts(published={}, services={})
+        self._property: Property | None = None
+        self._threads: dict[frozenset[int], ConfinedThread | None] = {}
+        self._has_confined = False
+
+    @contextmanager
+    def active(self) -> Iterator[None]:
+        """Guard all threads during the block. Blocks may overlap. Raises EngineError."""
+        with self._lock:
+            if not self._block_count:
+                self._ports = read_ports(self._original)
+                self._property = None
+                self._has_confined = False
+                self._activation.enter_context(overriding(self.variables))
+                self._activation.enter_context(interception.intercepting(self))
+            self._block_count += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._block_count -= 1
+                if not self._block_count:
+                    self._activation.close()
+
+    def close(self) -> None:
+        """Release the socket and the threads."""
+        self._cleanup.close()
+
+    def describe_ways(self) -> str:
+        """Return advice if a program of the latest block was kept from some ports."""
+        return self._ports.describe_ways() if self._has_confined else ""
+
+    @cached_property
+    def variables(self) -> Mapping[str, str | None]:
+        """The variables that lead a docker client to the guard."""
+        socket = engine_socket(self._original.engine.host, interception.explain_refused_request)
+        host = self._cleanup.enter_context(socket)
+        return {"DOCKER_HOST": host, **dict.fromkeys(_OF_OTHER_ENGINES)}
+
+    def explain_refused_request(self, request: Request, body: bytes) -> str:
+        """Return why a request to the engine is refused, or an empty string."""
+        with self._lock:
+            if (owned := self._property) is None:
+                owned = self._property = read_property(self._original)
+        return owned.explain_refusal(request, body)
+
+    def explain_refused_address(self, host: str, port: int) -> str:
+        """Return why a connection is refused, or an empty string."""
+        ports = self._ports
+        if interception.is_reading_original():
+            ports = replace(ports, services={})
+        return ports.explain_refusal(host, port)
+
+    def start_program(self, start: Callable[[], None]) -> None:
+        """Call a function that starts a child process, and keep that from the original's ports."""
+        ports = frozenset(self._ports.published)
+        with self._lock:
+            if ports and ports not in self._threads:
+                self._threads[ports] = self._confine(ports)
+        if thread := self._threads.get(ports):
+            self._has_confined = True
+            thread.call(start)
+        else:
+            start()
+
+    def _confine(self, ports: frozenset[int]) -> ConfinedThread | None:
+        try:
+            return self._cleanup.enter_context(closing(ConfinedThread(ports)))
+        except OSError:
+            numbers = ", ".join(map(str, sorted(ports)))
+            announce(
+                "A program that a test starts can still connect to the ports of your own "
+                f"application: {numbers}. Refusing that needs Linux 6.7 with Landlock."
+            )
+            return None

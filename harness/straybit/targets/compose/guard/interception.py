@@ -1,0 +1,146 @@
+"""Put the connections, the programs and the docker clients of this process under a guard.
+
+Each hook is installed once, and does nothing while no guard is active.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import cache, partial, wraps
+from typing import Any, Protocol
+
+import docker
+import docker.errors
+import requests
+
+from straybit.backends.containers.engine import OWN_CLIENTS
+from straybit.backends.containers.variables import OwnEnvironment, changed
+from straybit.targets.compose.guard.rules import Request
+
+
+class Checks(Protocol):
+    """What the hooks ask of a guard."""
+
+    @property
+    def variables(self) -> Mapping[str, str | None]:
+        """The variables that lead a docker client to the guard."""
+
+    def explain_refused_request(self, request: Request, body: bytes) -> str:
+        """Return why a request to the engine is refused, or an empty string."""
+
+    def explain_refused_address(self, host: str, port: int) -> str:
+        """Return why a connection is refused, or an empty string."""
+
+    def start_program(self, start: Callable[[], None]) -> None:
+        """Call a function that starts a child process."""
+
+
+_active: list[Checks] = []
+_reading_original: list[None] = []
+"""An entry for each block of `reading_original`."""
+
+
+@contextmanager
+def intercepting(checks: Checks) -> Iterator[None]:
+    """Apply a guard to all threads during the block."""
+    _install_hooks()
+    _active.append(checks)
+    try:
+        yield
+    finally:
+        _active.remove(checks)
+
+
+@contextmanager
+def reading_original() -> Iterator[None]:
+    """Let straybit's drivers connect to the addresses of the original's containers."""
+    _reading_original.append(None)
+    try:
+        yield
+    finally:
+        _reading_original.pop()
+
+
+def is_reading_original() -> bool:
+    """Return whether any thread is in a block of `reading_original`."""
+    return bool(_reading_original)
+
+
+def explain_refused_request(request: Request, body: bytes) -> str:
+    """Ask all active guards, since a client may outlive the one for which it was made."""
+    reasons = (checks.explain_refused_request(request, body) for checks in _active[:])
+    return next(filter(None, reasons), "")
+
+
+@cache
+def _install_hooks() -> None:
+    sys.addaudithook(_audit)
+    subprocess.Popen.__init__ = _guard_programs(subprocess.Popen.__init__)  # type: ignore[method-assign]
+    os.system = _guard_system(os.system)
+    docker.APIClient.send = _send  # type: ignore[method-assign, assignment]
+
+
+def _audit(event: str, arguments: tuple[Any, ...]) -> None:
+    """Some libraries, such as psycopg, resolve a name in Python and connect in C."""
+    if not _active:
+        return
+    if event in ("socket.connect", "socket.sendto"):
+        address = arguments[1]
+    elif event == "socket.getaddrinfo":
+        address = arguments
+    else:
+        return
+    if not isinstance(address, tuple):  # the path of a Unix socket
+        return
+    host, port = address[:2]
+    if isinstance(host, str | bytes) and str(port).isdecimal():
+        for checks in _active[:]:
+            if reason := checks.explain_refused_address(os.fsdecode(host), int(port)):
+                raise ConnectionRefusedError(errno.ECONNREFUSED, reason)
+
+
+def _guard_programs(initialize: Callable[..., None]) -> Callable[..., None]:
+    """A test may give a program an environment that it has made before the guard was active."""
+
+    @wraps(initialize)
+    def guarded(*arguments: Any, **options: Any) -> None:  # noqa: ANN401 - those of Popen
+        environment = options.get("env")
+        innermost = _active[-1:]
+        if not innermost or isinstance(environment, OwnEnvironment):
+            initialize(*arguments, **options)
+            return
+        if environment is not None:
+            options["env"] = changed(environment, innermost[0].variables)
+        innermost[0].start_program(partial(initialize, *arguments, **options))
+
+    return guarded
+
+
+def _guard_system(system: Callable[..., int]) -> Callable[..., int]:
+    @wraps(system)
+    def guarded(command: str) -> int:
+        if not _active:
+            return system(command)
+        code = subprocess.call(command, shell=True)
+        return code << 8 if code >= 0 else -code  # as `wait` reports an exit or a signal
+
+    return guarded
+
+
+def _send(
+    client: docker.APIClient,
+    prepared: requests.PreparedRequest,
+    **options: Any,  # noqa: ANN401 - those of requests
+) -> requests.Response:
+    """A client of the SDK that a module has made on import does not follow DOCKER_HOST."""
+    if _active and client not in OWN_CLIENTS:
+        request = Request.parse(prepared.method or "", prepared.url or "")
+        body = prepared.body if request.has_settings and prepared.body else b""
+        if reason := explain_refused_request(request, os.fsencode(body)):
+            raise docker.errors.APIError(reason)
+    return requests.Session.send(client, prepared, **options)

@@ -1,0 +1,36 @@
+"""Guard the traffic of a description, which also runs outside of any test."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import ParamSpec, TypeVar
+
+from straybit.chaos.errors import TargetError
+from straybit.targets.announce import announce
+from straybit.targets.compose.guard.guard import OriginalGuard
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def guarded(function: Callable[P, T], guard: OriginalGuard | None) -> Callable[P, T]:
+    """Return a function that runs under the guard of a copy, if there is one."""
+    if guard is None:
+        return function
+
+    def call(*arguments: P.args, **options: P.kwargs) -> T:
+        with guard.active():
+            return function(*arguments, **options)
+
+    return call
+
+
+@contextmanager
+def advising(guard: OriginalGuard | None) -> Iterator[None]:
+    """Show the way to the copy if the traffic fails, since the kernel gives it no reason."""
+    try:
+        yield
+    except TargetError:
+        announce(guard.describe_ways() if guard else "")
+        raise
