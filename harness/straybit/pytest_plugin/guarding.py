@@ -19,16 +19,17 @@ import pytest
 from straybit.apps.scan.pytest.options import setting
 from straybit.pytest_plugin.reports import CLUSTER_FIXTURE
 from straybit.pytest_plugin.suite_target import locate_target
+from straybit.pytest_plugin.workers import PROJECT_VARIABLES
 
 if TYPE_CHECKING:
-    from straybit.targets.compose.guard.guard import OriginalGuard
+    from straybit.targets.compose.containers.original_access import AccessGuard
 
 _TARGET_FIXTURE = "straybit_target"
 _OWN_PACKAGES = ("straybit.", "_pytest.")
 _FILE: pytest.StashKey[Path | None] = pytest.StashKey()
 """The compose file or the description of the running test, once that is known."""
-_GUARDS: pytest.StashKey[dict[Path, OriginalGuard | None]] = pytest.StashKey()
-_GUARD_OF_TEST: pytest.StashKey[OriginalGuard] = pytest.StashKey()
+_GUARDS: pytest.StashKey[dict[object, AccessGuard | None]] = pytest.StashKey()
+_GUARD_OF_TEST: pytest.StashKey[AccessGuard] = pytest.StashKey()
 
 
 @pytest.hookimpl(wrapper=True)
@@ -70,7 +71,7 @@ def _is_own(fixturedef: pytest.FixtureDef[Any]) -> bool:
 
 
 def _guarding(
-    fixturedef: pytest.FixtureDef[Any], guard: OriginalGuard
+    fixturedef: pytest.FixtureDef[Any], guard: AccessGuard
 ) -> Generator[None, object, object]:
     """Finalizers run from last to first, so these two enclose those of the fixture."""
     teardown = ExitStack()
@@ -82,21 +83,25 @@ def _guarding(
         fixturedef.addfinalizer(lambda: teardown.enter_context(guard.active()))
 
 
-def _find_guard(config: pytest.Config, file: Path) -> OriginalGuard | None:
+def _find_guard(config: pytest.Config, file: Path) -> AccessGuard | None:
+    """An earlier fixture may have chosen another project or engine for the same file."""
+    from straybit.backends.containers.variables import users_environment  # noqa: PLC0415 - only for a compose file
+
+    key = file, *map(users_environment().get, PROJECT_VARIABLES)
     guards = config.stash.setdefault(_GUARDS, {})
-    if file not in guards:
-        guards[file] = _make_guard(config, file)
-    return guards[file]
+    if key not in guards:
+        guards[key] = _make_guard(config, file)
+    return guards[key]
 
 
-def _make_guard(config: pytest.Config, file: Path) -> OriginalGuard | None:
+def _make_guard(config: pytest.Config, file: Path) -> AccessGuard | None:
     from straybit.backends import BackendError  # noqa: PLC0415 - only for a compose file
     from straybit.backends.containers.engine import find_engine  # noqa: PLC0415 - as above
     from straybit.backends.containers.variables import overriding, users_values  # noqa: PLC0415 - as above
     from straybit.chaos.errors import TargetError  # noqa: PLC0415 - as above
     from straybit.targets.compose.containers.application import Application  # noqa: PLC0415 - as above
+    from straybit.targets.compose.copying.guard.guard import OriginalGuard  # noqa: PLC0415 - as above
     from straybit.targets.compose.description.description import Description, description_in  # noqa: PLC0415 - as above
-    from straybit.targets.compose.guard.guard import OriginalGuard  # noqa: PLC0415 - as above
 
     cleanup = ExitStack()
     config.add_cleanup(cleanup.close)
@@ -108,7 +113,7 @@ def _make_guard(config: pytest.Config, file: Path) -> OriginalGuard | None:
     return None
 
 
-def guard_test(item: pytest.Item, guard: OriginalGuard) -> None:
+def guard_test(item: pytest.Item, guard: AccessGuard) -> None:
     """Guard all code from now until the fixture that is being set up has been torn down."""
     block = ExitStack()
     item.addfinalizer(block.close)

@@ -19,7 +19,7 @@ import pytest
 
 from straybit.pytest_plugin.reports import CLUSTER_FIXTURE
 
-_PROJECT_VARIABLES = ("COMPOSE_PROJECT_NAME", "DOCKER_HOST", "DOCKER_CONTEXT")
+PROJECT_VARIABLES = ("COMPOSE_PROJECT_NAME", "DOCKER_HOST", "DOCKER_CONTEXT")
 """With its own value of one of these, a worker has its own application."""
 _TARGET_FIXTURE = "straybit_target"
 _REFUSAL: pytest.StashKey[str] = pytest.StashKey()
@@ -35,7 +35,7 @@ def pytest_configure_node(node: Any) -> None:  # noqa: ANN401 - xdist ships no t
 
 
 def _read_project() -> list[str]:
-    return [os.environ.get(name, "") for name in _PROJECT_VARIABLES]
+    return [os.environ.get(name, "") for name in PROJECT_VARIABLES]
 
 
 def refuse_shared_application(item: pytest.Item, target: object) -> None:

@@ -1,6 +1,7 @@
 """What a copy has of the original's files, and what happens if it cannot start with them."""
 
 import json
+import os
 from ipaddress import IPv4Network
 
 import pytest
@@ -276,3 +277,21 @@ def test_fixed_addresses_move_with_their_network(project, copy_of):
         assert address not in project.run(f"{EXEC} app printenv WEB")
         command = f'{EXEC} app python -c "{fetch}"'
         assert LIVE.wait_until(lambda: project.run(command, exit_codes=[0, 1]) == "200\n", 20)
+
+
+def test_a_pipe_and_a_hook_stay_in_the_copy(project, copy_of):
+    """A read-only mount would let the copy write to the pipe, at which the test listens."""
+    for folder in ("control", "data"):
+        (project.folder / folder).mkdir()
+    pipe = project.folder / "control" / "commands"
+    os.mkfifo(pipe)
+    hook = {"command": ["touch", "/data/prepared"]}
+    app = service(volumes=["./control:/control:ro", "./data:/data"], pre_start=[hook])
+    project.write({"app": app}, **COPY)
+    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as listener, copy_of():
+        project.run(
+            f"{EXEC} app sh -c 'test -p /control/commands && echo stop 1<>/control/commands'"
+        )
+        project.run(f"{EXEC} app test -e /data/prepared")
+        assert not listener.read()
+    assert not list((project.folder / "data").iterdir())

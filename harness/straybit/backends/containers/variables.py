@@ -37,7 +37,7 @@ def changed(environment: Mapping[str, str], changes: Mapping[str, str | None]) -
 def overriding(variables: Mapping[str, str | None]) -> Iterator[None]:
     """Change the environment of this process during the block. None unsets a variable.
 
-    Blocks may end in any order.
+    Blocks may end in any order. A value that the user sets during the block stays.
     """
     key = object()
     for name in variables:
@@ -49,8 +49,10 @@ def overriding(variables: Mapping[str, str | None]) -> Iterator[None]:
     finally:
         del _overrides[key]
         others = {name: value for one in _overrides.values() for name, value in one.items()}
-        for name in variables:
-            _assign({name: others[name] if name in others else _users_values.pop(name)})
+        for name, value in variables.items():
+            earlier = others[name] if name in others else _users_values.pop(name)
+            if os.environ.get(name) == value:
+                _assign({name: earlier})
 
 
 def _assign(variables: Mapping[str, str | None]) -> None:

@@ -25,6 +25,8 @@ from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying import reach
+from straybit.targets.compose.copying.guard.guard import OriginalGuard
+from straybit.targets.compose.copying.guard.traffic import advising, guarded
 from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
@@ -32,8 +34,6 @@ from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.evidence.s3_endpoints import find_endpoints, remove_bucket
-from straybit.targets.compose.guard.guard import OriginalGuard
-from straybit.targets.compose.guard.traffic import advising, guarded
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_description
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.first_try import check_text, try_description

@@ -11,6 +11,7 @@ The copy's networks are internal, and the engine's host has no address in them. 
 in a container, that holds from the first moment, and after straybit's death. straybit gets in
 through the `gate`, a container in all these networks.
 `separation` checks each container before it starts, whatever the other modules have planned.
+`keys` lists what a copy takes from the compose file, and `guard` keeps tests from the original.
 
 A description that works in place, and has `copy_mounts`, gets the same copy without the seal.
 That one has the name, the networks and the ports of the original, which has no containers then.

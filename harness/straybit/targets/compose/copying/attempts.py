@@ -17,6 +17,7 @@ from straybit.targets.compose.copying.blocked import (
     list_hosts,
 )
 from straybit.targets.compose.copying.filling import list_pid_files
+from straybit.targets.compose.copying.guard.ports import refuse_calls_to_original
 from straybit.targets.compose.copying.project import Concessions, CopyProject
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.settling import Settling
@@ -24,7 +25,6 @@ from straybit.targets.compose.copying.ways_out import with_borrowers
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.private_disks import PrivateDisks
 from straybit.targets.compose.errors import StartError
-from straybit.targets.compose.guard.ports import refuse_calls_to_original
 from straybit.waiting import waiting_for
 
 IN_PLACE = (

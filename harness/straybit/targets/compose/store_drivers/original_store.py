@@ -28,8 +28,8 @@ from straybit.stores.own_data.volatile import VolatileData
 from straybit.stores.own_data.watch import READ_TIMEOUT_S, read_few, read_volatile
 from straybit.stores.survey import survey_store
 from straybit.targets.compose.containers.image import proxy_image
+from straybit.targets.compose.containers.original_access import reading_original
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.guard.interception import reading_original
 from straybit.targets.compose.network.node_names import container_of
 
 _Route = Callable[[str, int], tuple[str, int]]

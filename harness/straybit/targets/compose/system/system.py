@@ -43,6 +43,7 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.dead import find_dead
 from straybit.targets.compose.containers.health import ContainerHealth
+from straybit.targets.compose.containers.original_access import AccessGuard
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.evidence.check_advice import DISK_CHECK
@@ -50,7 +51,6 @@ from straybit.targets.compose.evidence.damage_memory import find_earlier_damage,
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
-from straybit.targets.compose.guard.guard import OriginalGuard
 from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
@@ -106,7 +106,7 @@ class ComposeSystem(InstrumentedSystem):
     """How long a new application would take, if one may replace this. No repair gets longer."""
     is_only_for_disaster = False
     """Whether it is sealed, although its description does not ask for that."""
-    guard: OriginalGuard | None = None
+    guard: AccessGuard | None = None
     """What keeps a test from the original, if this is a copy."""
 
     def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:

@@ -7,8 +7,8 @@ from functools import partial
 
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.copying.guard.rules import Json, Property
 from straybit.targets.compose.copying.mounts import list_uses
-from straybit.targets.compose.guard.rules import Json, Property
 
 _SHARED_NETWORKS = ("bridge", "host", "none")
 

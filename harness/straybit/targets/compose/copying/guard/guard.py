@@ -11,12 +11,13 @@ from functools import cached_property
 from straybit.backends.containers.variables import overriding
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.original_access import is_reading_original
+from straybit.targets.compose.copying.guard.engine_socket import engine_socket
+from straybit.targets.compose.copying.guard.inventory import read_property
+from straybit.targets.compose.copying.guard.landlock import ConfinedThread
+from straybit.targets.compose.copying.guard.ports import OriginalPorts, read_ports
+from straybit.targets.compose.copying.guard.rules import Property, Request
 from straybit.targets.compose.guard import interception
-from straybit.targets.compose.guard.engine_socket import engine_socket
-from straybit.targets.compose.guard.inventory import read_property
-from straybit.targets.compose.guard.landlock import ConfinedThread
-from straybit.targets.compose.guard.ports import OriginalPorts, read_ports
-from straybit.targets.compose.guard.rules import Property, Request
 
 _OF_OTHER_ENGINES = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
 
@@ -79,7 +80,7 @@ class OriginalGuard:
     def explain_refused_address(self, host: str, port: int) -> str:
         """Return why a connection is refused, or an empty string."""
         ports = self._ports
-        if interception.is_reading_original():
+        if is_reading_original():
             ports = replace(ports, services={})
         return ports.explain_refusal(host, port)
 

@@ -20,7 +20,7 @@ import requests
 
 from straybit.backends.containers.engine import OWN_CLIENTS
 from straybit.backends.containers.variables import OwnEnvironment, changed
-from straybit.targets.compose.guard.rules import Request
+from straybit.targets.compose.copying.guard.rules import Request
 
 
 class Checks(Protocol):
@@ -41,8 +41,6 @@ class Checks(Protocol):
 
 
 _active: list[Checks] = []
-_reading_original: list[None] = []
-"""An entry for each block of `reading_original`."""
 
 
 @contextmanager
@@ -54,21 +52,6 @@ def intercepting(checks: Checks) -> Iterator[None]:
         yield
     finally:
         _active.remove(checks)
-
-
-@contextmanager
-def reading_original() -> Iterator[None]:
-    """Let straybit's drivers connect to the addresses of the original's containers."""
-    _reading_original.append(None)
-    try:
-        yield
-    finally:
-        _reading_original.pop()
-
-
-def is_reading_original() -> bool:
-    """Return whether any thread is in a block of `reading_original`."""
-    return bool(_reading_original)
 
 
 def explain_refused_request(request: Request, body: bytes) -> str:

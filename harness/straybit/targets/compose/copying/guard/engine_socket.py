@@ -22,7 +22,7 @@ from tempfile import mkdtemp
 
 from straybit.backends.containers.engine import EngineError, client_environment
 from straybit.backends.containers.guardian import FolderRemoval, Guardian
-from straybit.targets.compose.guard.rules import Request
+from straybit.targets.compose.copying.guard.rules import Request
 
 CHUNK_BYTES = 256 * 1024
 POLL_INTERVAL_S = 0.1

@@ -8,7 +8,7 @@ from typing import ParamSpec, TypeVar
 
 from straybit.chaos.errors import TargetError
 from straybit.targets.announce import announce
-from straybit.targets.compose.guard.guard import OriginalGuard
+from straybit.targets.compose.copying.guard.guard import OriginalGuard
 
 P = ParamSpec("P")
 T = TypeVar("T")
