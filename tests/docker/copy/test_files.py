@@ -288,7 +288,7 @@ def test_a_pipe_and_a_hook_stay_in_the_copy(project, copy_of):
     hook = {"command": ["touch", "/data/prepared"]}
     app = service(volumes=["./control:/control:ro", "./data:/data"], pre_start=[hook])
     project.write({"app": app}, **COPY)
-    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as listener, copy_of():
+    with os.fdopen(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as listener, copy_of():
         project.run(
             f"{EXEC} app sh -c 'test -p /control/commands && echo stop 1<>/control/commands'"
         )

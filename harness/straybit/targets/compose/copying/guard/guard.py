@@ -12,12 +12,12 @@ from straybit.backends.containers.variables import overriding
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.original_access import is_reading_original
+from straybit.targets.compose.copying.guard import interception
 from straybit.targets.compose.copying.guard.engine_socket import engine_socket
 from straybit.targets.compose.copying.guard.inventory import read_property
 from straybit.targets.compose.copying.guard.landlock import ConfinedThread
 from straybit.targets.compose.copying.guard.ports import OriginalPorts, read_ports
 from straybit.targets.compose.copying.guard.rules import Property, Request
-from straybit.targets.compose.guard import interception
 
 _OF_OTHER_ENGINES = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
 
