@@ -202,7 +202,7 @@ def test_traffic_and_may_call_do_not_lead_there(project, copy_of, monkeypatch, c
         url = f"http://localhost:{port}/etc/"
         (project.folder / "traffic.sh").write_text(f"curl -fsS {url}")
         write(project, traffic="sh traffic.sh $$STRAYBIT_WEB_80")
-        with pytest.raises(TargetError), copy_of():
+        with pytest.raises(TargetError, match="does not pass without a fault"), copy_of():
             pass
         assert f'for {port}, use cluster.address("web", 80)' in caplog.text
 

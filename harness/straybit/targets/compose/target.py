@@ -107,6 +107,7 @@ def start_compose(
         starters = copies if copies and description.copy else own_copies
         is_on_copy = description.copy or is_only_for_disaster
         guard = cleanup.enter_context(closing(OriginalGuard(application))) if is_on_copy else None
+        cleanup.enter_context(advising(guard))
         with behind_proxies(
             application,
             description,
@@ -157,8 +158,7 @@ def _learn(
     send = _sender(target, host.services, folder)
     system = compose_system(host, send and guarded(send, guard))
     system.guard = guard
-    with advising(guard):
-        system.learn()
+    system.learn()
     return system
 
 

@@ -74,8 +74,8 @@ class Property:
     def _find_reasons(self, request: Request, settings: Json) -> Iterator[str]:
         kind, _, rest = request.path.lstrip("/").partition("/")
         name, _, action = rest.partition("/")
-        is_reading = request.method in ("GET", "HEAD")
-        if is_reading and (kind != "containers" or action == "json" or not action):
+        is_inspection = request.method == "GET" and (kind != "containers" or action in ("", "json"))
+        if is_inspection or request.method == "HEAD":  # whose reply could not show a reason
             return
         if rest == "prune" and kind != "build":
             yield f"pruning would also remove the unused {kind} of your own application"
