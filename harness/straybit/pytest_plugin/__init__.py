@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import attempts, masking, reports, summary, with_writes, workers
+from straybit.pytest_plugin import attempts, guarding, masking, reports, summary, with_writes, workers
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
@@ -171,6 +171,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(attempts, "straybit-attempts")
     config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(with_writes, "straybit-with-writes")
+    config.pluginmanager.register(guarding, "straybit-guarding")
     config.pluginmanager.register(masking, "straybit-masking")
     config.pluginmanager.register(Progress(config), "straybit-progress")
     register_worker(config)
@@ -298,10 +299,10 @@ def straybit_target(
 
 @pytest.fixture
 def straybit_workload() -> None:
-    """The traffic that carries a flip: None for the default, or a `Traffic`.
+    """The traffic that carries a flip: None for the default, or an object that sends your own.
 
+    That object has `step()` and `reread()`, which return `Answer`s.
     Despite its name, this does not configure the workload.
-    That class is in `straybit.targets.reference.traffic`.
     """
 
 

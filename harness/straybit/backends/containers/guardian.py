@@ -28,6 +28,7 @@ from straybit.backends.containers.env_errors import explain_env_error
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
 from straybit.backends.containers.new_volumes import NewVolumes, remove_unused
 from straybit.backends.containers.revival import Revival, revive
+from straybit.backends.containers.variables import users_environment
 from straybit.backends.temporary import temporary_folder
 
 _LOG = logging.getLogger(__name__)
@@ -113,6 +114,7 @@ class Guardian:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             pass_fds=lock_fds,
+            env=users_environment(),
             start_new_session=True,  # so that Ctrl-C does not reach it
         )
 

@@ -25,6 +25,8 @@ from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying import reach
+from straybit.targets.compose.copying.guard.guard import OriginalGuard
+from straybit.targets.compose.copying.guard.traffic import advising, guarded
 from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
@@ -86,7 +88,11 @@ def start_compose(
     Raises TargetError and BackendError.
     """
     file = _require_file(target)
-    with closing(find_engine()) as engine, closing(CopyStarters()) as own_copies:
+    with (
+        closing(find_engine()) as engine,
+        closing(CopyStarters()) as own_copies,
+        ExitStack() as cleanup,
+    ):
         application = Application(engine, [str(file)])
         if len(application.files) > 1:  # the header has named the first
             announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
@@ -103,25 +109,23 @@ def start_compose(
         reach.check_reach(application, description, has_function=target.traffic is not None)
         # Tests in place change the original, so a seed would not last.
         starters = copies if copies and description.copy else own_copies
+        is_on_copy = description.copy or is_only_for_disaster
+        guard = cleanup.enter_context(closing(OriginalGuard(application))) if is_on_copy else None
+        cleanup.enter_context(advising(guard))
         with behind_proxies(
             application,
             description,
-            _as_test(target, description, application.folder),
+            guarded(_as_test(target, description, application.folder), guard),
             say=announce,
             show_progress=LOG.info,
             names_replicas=True,
-            copies=starters if description.copy or is_only_for_disaster else None,
+            copies=starters if is_on_copy else None,
         ) as session:
             session.services.covers_replicas = True
             host = ComposeHost(session.services, session.proxies.server, seed)
             host.untested = untested
             if disks := session.disks:
                 disks.save_points = host.save_points
-
-            def learn() -> ComposeSystem:
-                system = compose_system(host, _sender(target, session.services, application.folder))
-                system.learn()
-                return system
 
             with ExitStack() as variables, _own_data(host, session) as removal:
                 session.services.list_processes()  # some stores get longer to start
@@ -130,7 +134,9 @@ def start_compose(
                     store.is_temporary = session.is_temporary
                     removal.callback(_remove_keys, host, store, session)
                 variables.enter_context(prepared(session.services, description.commands["prepare"]))
-                system = session.repeat_if_excused(learn)
+                system = session.repeat_if_excused(
+                    partial(_learn, host, target, application.folder, guard)
+                )
                 session.services.list_processes()
                 if target.traffic is None:
                     system.found_as = os.path.relpath(file)
@@ -156,6 +162,17 @@ def _share_seed(
     if session.services.copy and session.disks:
         capacity = session.disks.measure_capacity()
         starters.share(session.services.copy, description, private_bytes=capacity)
+
+
+def _learn(
+    host: ComposeHost, target: Compose, folder: Path, guard: OriginalGuard | None
+) -> ComposeSystem:
+    """Return the system, after it has recorded its baseline."""
+    send = _sender(target, host.services, folder)
+    system = compose_system(host, send and guarded(send, guard))
+    system.guard = guard
+    system.learn()
+    return system
 
 
 def _require_file(target: Compose) -> Path:

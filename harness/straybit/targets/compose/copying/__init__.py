@@ -11,4 +11,5 @@ The copy's networks are internal, and the engine's host has no address in them. 
 in a container, that holds from the first moment, and after straybit's death. straybit gets in
 through the `gate`, a container in all these networks.
 `separation` checks each container before it starts, whatever the other modules have planned.
+`keys` lists what a copy takes from the compose file, and `guard` keeps tests from the original.
 """

@@ -17,6 +17,7 @@ from straybit.targets.compose.copying.blocked import (
     list_hosts,
 )
 from straybit.targets.compose.copying.filling import list_pid_files
+from straybit.targets.compose.copying.guard.ports import refuse_calls_to_original
 from straybit.targets.compose.copying.project import Concessions, CopyProject
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.settling import Settling
@@ -64,6 +65,7 @@ class CopyStarter:
         self, description: Description, guardian: Guardian, *, on_private_disks: bool
     ) -> CopyProject:
         """Return a copy that runs. The caller must close it."""
+        refuse_calls_to_original(self._original.application, description.may_call)
         if description.may_call != self._may_call:  # a service may fail only without those hosts
             self._begin(may_call=description.may_call)
         while True:

@@ -143,8 +143,8 @@ class CopyProject:
             give_identities(self.application, self._guardian, dict(self._identities(seal)))
         containers = self.containers()
         self._note_anonymous_volumes()
-        for container in containers.values():
-            self.application.require_separation(container.id)
+        for summary in self.application.members():
+            self.application.require_separation(summary.id)
         filling.fill_containers(containers, self._description.add_volumes)
         filling.grant_access(containers, self._volumes)
 
