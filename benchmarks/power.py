@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from straybit import Compose, PowerLoss
-from straybit.chaos.cluster import Cluster, release_disks, with_workload
+from straybit.chaos.cluster import Cluster, with_workload
 from straybit.targets.cluster import cluster_of
 from straybit.targets.start import start_target
 
@@ -32,7 +32,6 @@ def measure(cluster: Cluster, size_mb: int) -> None:
     with cluster.trial(PowerLoss("redis")) as trial:
         cluster.exec("redis", "echo more >>/data/large")
         trial.watch(3)
-    release_disks(cluster)
     peak_mb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
     print(f"{size_mb:,} MB: {time.monotonic() - began:.1f} s, peak {peak_mb:.0f} MB")
 
@@ -41,6 +40,6 @@ if __name__ == "__main__":
     with TemporaryDirectory() as folder:
         file = Path(folder, "compose.yaml")
         file.write_text(json.dumps(MODEL))
-        with start_target(Compose(file)) as system, with_workload(running := cluster_of(system)):
-            for size in (0, 100, 1000):
-                measure(running, size)
+        for size in (0, 100, 1000):
+            with start_target(Compose(file)) as system, with_workload(copy := cluster_of(system)):
+                measure(copy, size)

@@ -2,7 +2,7 @@
 
     python benchmarks/recovery.py
 
-It starts examples/real-cluster, and exits with 1 if two times differ by more than 0.5 s.
+It starts a copy of examples/real-cluster, and exits with 1 if two times differ by more than 0.5 s.
 """
 
 from __future__ import annotations
@@ -51,11 +51,11 @@ def s3_probe(url: str) -> Probe:
 
 @contextmanager
 def gossip_probe() -> Iterator[Probe]:
-    """Ask each agent through a shell that stays open, which is quicker than `docker exec`."""
+    """Ask the copy's agents through shells that stay open, which is quicker than `docker exec`."""
     with ExitStack() as stack:
         shells = []
         for name in ("gossip-1", "gossip-2", "gossip-3"):
-            words = ["docker", "compose", f"--file={FILE}", "exec", "-T", name, "sh", "-c"]
+            words = ["docker", "compose", "exec", "-T", name, "sh", "-c"]
             pipe = subprocess.PIPE
             shell = subprocess.Popen([*words, COUNT_ALIVE], stdin=pipe, stdout=pipe, bufsize=0)
             shells.append(stack.enter_context(shell))

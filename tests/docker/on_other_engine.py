@@ -21,9 +21,9 @@ pytestmark = pytest.mark.timeout(400)
 WEB = {"image": "python:3.12-slim", "command": "python3 -m http.server 80", "init": True}
 
 
-def write_compose_file(folder, web):
+def write_compose_file(folder, web, *, copy):
     file = folder / "compose.yaml"
-    file.write_text(json.dumps({"services": {"web": web}}))
+    file.write_text(json.dumps({"services": {"web": web}, "x-straybit": {"copy": copy}}))
     return file
 
 
@@ -47,7 +47,7 @@ def straybit_target(tmp_path, port):
             connection.getresponse().read()
 
     web = {**WEB, "ports": [f"127.0.0.1:{port}:80"]}
-    return Compose(write_compose_file(tmp_path, web), traffic)
+    return Compose(write_compose_file(tmp_path, web, copy=False), traffic)
 
 
 def test_localhost_works_until_the_tunnel_dies(cluster, port):
@@ -62,10 +62,11 @@ def test_localhost_works_until_the_tunnel_dies(cluster, port):
             ask_docker(["kill", tunnel])
 
 
-def test_a_bind_mount_that_the_engine_lacks_is_named(tmp_path):
+@pytest.mark.parametrize("copy", [True, False])
+def test_a_bind_mount_that_the_engine_lacks_is_named(tmp_path, copy):
     """The engine's own error only says that something is not a directory."""
     (tmp_path / "passwd").write_text("root:x:0:0::/:/bin/sh\n")
-    file = write_compose_file(tmp_path, {**WEB, "volumes": ["./passwd:/etc/passwd"]})
+    file = write_compose_file(tmp_path, {**WEB, "volumes": ["./passwd:/etc/passwd"]}, copy=copy)
     with pytest.raises(EngineError, match="web gets an empty folder in place of .*/passwd"):
         with start_compose(Compose(file), seed=0):
             pass

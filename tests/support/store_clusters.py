@@ -26,7 +26,7 @@ def copy_example(project, name):
 
 @contextmanager
 def cluster_in(project, *, clients=None, budget_s=30):
-    """Start the project, and yield its cluster with a workload."""
+    """Yield the cluster of the project's description, with a workload."""
     with start_target(Compose(project.compose_file)) as system:
         system.trials.budgets = {"recovered": budget_s}
         cluster = cluster_of(system)
@@ -39,7 +39,7 @@ def cluster_in(project, *, clients=None, budget_s=30):
 
 def start_driven(project, service, **store):
     """Start one service `db` as its user would, and attach to it with a driver."""
-    project.write({"db": service}, **{"x-straybit": {"stores": {"db": store}}})
+    project.write({"db": service}, **{"x-straybit": {"stores": {"db": store}, "copy": False}})
     project.run("docker compose up --detach")
     return start_target(Compose(project.compose_file))
 

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from witness import in_each, state_of
 
 from straybit.backends.containers.images import images
 
@@ -17,6 +18,8 @@ EXAMPLES = Path(__file__).parents[3] / "examples"
 IDS = "node, TCP 7000: requests"
 PRICE = "node, UDP 7001: datagrams"
 FILE = "node, on disk: /data/ids-*.log"
+PROJECT = f"straybit-map-{os.getpid()}"
+PAGE = Path("straybit-out/check/report.html")
 
 
 def compose(*words):
@@ -29,7 +32,7 @@ def folder(docker_engine, tmp_path, monkeypatch):
     skipped = shutil.ignore_patterns("test_*", "__pycache__")
     shutil.copytree(Path(__file__).parent, tmp_path, ignore=skipped, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("COMPOSE_PROJECT_NAME", f"straybit-map-{os.getpid()}")
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", PROJECT)
     yield
     compose("down", "--volumes", "--timeout=0")
 
@@ -83,36 +86,37 @@ def test_it_finds_the_holes_and_the_checksum(check, straybit):
     assert json.loads(Path("baseline.json").read_text())["places"][IDS] == "protected"
     assert not compose("ps", "--all", "--quiet")
 
-    page = Path("straybit-out/check/report.html")
-    page.unlink()
-    assert straybit("report", page.parent).returncode == 0
-    assert "UDP 7001: unprotected" in page.read_text()
+    PAGE.unlink()
+    assert straybit("report", PAGE.parent).returncode == 0
+    assert "UDP 7001: unprotected" in PAGE.read_text()
 
     add_hint("groups: {node: [node-1, node-2, node-3]}")
     assert rows[PRICE]["why"] in run_pasted(rows[PRICE])
 
 
 def test_the_opposite_checksums_give_the_opposite_map(check):
-    """A refusal to start is a rejection. The user's own cluster is restored if it may be."""
-    add_hint("may_restore: [node-1, node-2, node-3]")
+    """A refusal to start is a rejection. All of that happens to copies of the user's cluster."""
     subprocess.run(["env", "CHECKED=price file", "docker", "compose", "up", "--wait"], check=True)
-    containers = compose("ps", "--quiet")
+    in_each(PROJECT, "until [ -e /tmp/ids ]; do sleep 0.1; done")
+    before = state_of(PROJECT)
     rows = check("compose.yaml", exits=1)
     assert (places(rows, "protected"), places(rows, "unprotected")) == ({PRICE, FILE}, {IDS})
-    assert compose("ps", "--quiet") == containers
-    for node in ("node-1", "node-2", "node-3"):
-        lines = compose("exec", "-T", node, "cat", "/data/ids-0001.log").splitlines()
-        assert {line[:6] for line in lines} == {"sbdata"}
+    assert state_of(PROJECT) == before
 
 
 def test_a_control_finds_nothing_and_the_users_files_are_left_out(check):
-    """Without `may_restore`, no container is replaced, and no file is touched."""
+    """With `copy: false`, no container is replaced, and no file is tried."""
+    add_hint("copy: false")
+    add_hint("may_restore: [node-1, node-2, node-3]")
     compose("up", "--wait")
     containers = compose("ps", "--quiet")
     rows = check("compose.yaml", "--control", exits=0)
-    assert places(rows, "no check seen") == rows.keys() - {FILE} >= {IDS, PRICE}
-    assert "may_restore" in rows[FILE]["why"]
+    assert places(rows, "no check seen") == rows.keys() >= {IDS, PRICE}
+    assert FILE not in rows
+    assert "No file is tried: that needs a copy" in PAGE.read_text()
     assert compose("ps", "--quiet") == containers
+    for text in in_each(PROJECT, "cat /data/ids-0001.log").values():
+        assert {line[:6] for line in text.splitlines()} == {"sbdata"}
 
 
 def test_serf_protects_its_events_but_not_its_state(check):

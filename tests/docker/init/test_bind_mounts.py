@@ -45,12 +45,11 @@ def contents_of(folder):
     return {path: (path.read_bytes(), path.stat().st_ctime_ns) for path in files}
 
 
-@pytest.mark.parametrize("in_place", [False, True], ids=["copy", "in place"])
-def test_an_application_gets_the_whole_suite(project, text, in_place):
+def test_an_application_gets_the_whole_suite(project, text):
     """An accepted risk is no failure. No copy is left."""
     before = contents_of(project.folder / "data")
     project.compose_file.write_text(text)
-    project.init(in_place=in_place)
+    project.init()
     source = project.tests.read_text() + COPY_TEST
     for test in (KILL, ROT, POWER):
         assert f"{test}_in_cache(" in source
@@ -78,33 +77,33 @@ def test_an_application_gets_the_whole_suite(project, text, in_place):
     assert not re.search(rf"{project.name}\b", project.run("docker volume ls"))
 
 
-def test_a_running_store_in_a_folder_costs_only_its_own_tests(project, text):
-    """PostgreSQL has a volume, and a folder with only its settings. Redis keeps running."""
+def test_a_running_store_in_a_folder_gets_bit_rot_in_its_copy(project, text):
+    """Redis keeps running on its folder. PostgreSQL has a volume, and a folder with settings."""
     project.start(text.replace("./data/db:", ""))
-    project.init(in_place=True)
-    project.edit("# may_restore", "may_restore")
+    project.init()
     started_at = f"docker inspect --format={{{{.State.StartedAt}}}} {project.name}-cache-1"
-    before = project.run(started_at)
+    before = project.run(started_at), contents_of(project.folder / "data")
 
     output, verdicts = run_suite(project, project.folder / "report", "-k", ROT)
 
-    assert_verdicts(verdicts, {f"{ROT}_in_cache": "skipped", f"{ROT}_in_db": "passed"}, output)
-    assert "After `docker compose down`, straybit starts it on a copy" in output
-    assert project.run(started_at) == before
+    expected = {f"{ROT}_in_cache": "failed SILENT", f"{ROT}_in_db": "passed DETECTED"}
+    assert_verdicts(verdicts, expected, output)
+    assert (project.run(started_at), contents_of(project.folder / "data")) == before
 
 
-@pytest.mark.parametrize("is_running", [False, True])
-def test_data_is_only_said_to_be_left_if_it_outlives_the_run(project, is_running):
-    """A writable file with settings keeps none of it."""
+@pytest.mark.parametrize(("is_running", "copy"), [(False, False), (True, False), (True, True)])
+def test_data_is_only_said_to_be_left_if_it_outlives_the_run(project, is_running, copy):
+    """A file with settings keeps none of it, and neither does a copy."""
     (project.folder / "redis.conf").write_text("protected-mode no\n")
     node = {
         "image": "redis:7-alpine",
         "command": "redis-server /redis.conf",
-        "volumes": ["./redis.conf:/redis.conf"],
+        "volumes": ["./redis.conf:/redis.conf:ro"],
     }
-    project.write({"db": node}, **{"x-straybit": {"stores": {"db": {"kind": "redis"}}}})
+    description = {"stores": {"db": {"kind": "redis"}}, "copy": copy}
+    project.write({"db": node}, **{"x-straybit": description})
     (project.folder / "test_it.py").write_text("def test_it(cluster): assert False")
     if is_running:
         project.run("docker compose up --detach")
     output = project.run("pytest --straybit-target=compose.yaml", exit_codes=[1])
-    assert ("is left" in output) == is_running
+    assert ("is left" in output) == (is_running and not copy)

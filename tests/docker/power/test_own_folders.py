@@ -1,23 +1,19 @@
-"""A service whose data is discarded writes to no folder and no file of the user's."""
+"""Which copies of the user's folders and files a fault of a disk hits."""
 
-import socket
 import subprocess
 
 import pytest
 from servers import program
 
-from straybit import BitRot, EmptyDisk, PowerLoss, RollingRestart
-from straybit.backends.containers.engine import ask_docker
-from straybit.chaos.cluster import release_disks
+from straybit import EmptyDisk, PowerLoss
 from straybit.chaos.errors import UnsupportedError
-from straybit.targets.compose.copying import seed
 
 from .test_interruptions import NODE
 from .test_upgrades import IDS
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
-FILES = ("data/ids", "archive/1", "backups/1", "settings/start.sh", "state")
+FILES = ("data/ids", "settings/start.sh", "state")
 
 
 def contents_of(folder):
@@ -34,51 +30,12 @@ def own(tmp_path):
     return folder
 
 
-@pytest.fixture
-def up():
-    """Start the containers as the user would."""
-    files = []
-
-    def up(file):
-        files.append(file)
-        ask_docker(["compose", f"--file={file}", "up", "--detach"])
-        return file
-
-    yield up
-    for file in files:
-        ask_docker(["compose", f"--file={file}", "down", "--volumes", "--timeout=0"])
-
-
 def mounts(own, *names):
     return [f"{own}/{name}:/{name}" for name in names]
 
 
-def test_only_the_data_is_listed_and_nothing_is_written(
-    start, compose_file, own, project, monkeypatch
-):
-    """A folder that is too large is read-only, and a socket stays the user's."""
-    (own / "large").mkdir()
-    (own / "large/file").write_bytes(b"x" * 2 * 10**6)
-    monkeypatch.setattr(seed, "MAX_VOLUME_BYTES", 10**6)
-    monkeypatch.chdir(own)  # the path of a socket must be short
-    with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind("socket")
-    services = {
-        "a": NODE | {"volumes": mounts(own, "data", "archive", "state", "large", "socket")},
-        "shipper": NODE | {"volumes": mounts(own, "archive", "backups")},
-    }
-    before = contents_of(own)
-    cluster = start(compose_file(services, copy_mounts={"a": ["/data"]}))
-
-    cluster.exec("a", "echo new | tee -a /data/ids /archive/1 /archive/2 /state")
-    assert cluster.exec("a", "cat /state; touch /large/new 2>&1 || true").startswith("own\nnew\n")
-    assert cluster.exec("a", "stat -c %i /socket").strip() == str((own / "socket").stat().st_ino)
-    assert cluster.exec("shipper", "cp /archive/2 /backups; cat /backups/*") == "own\nnew\n"
-    assert contents_of(own) == before
-
-
 def test_a_fault_spares_the_copy_of_the_settings(start, compose_file, own):
-    """This node has its data in a volume that is discarded, so nothing is listed."""
+    """The node has written to neither the folder nor the file."""
     node = NODE | {"volumes": ["/data", *mounts(own, "settings", "state")]}
     before = contents_of(own)
     cluster = start(compose_file({"a": node}, healthy={"a": "true"}, **IDS))
@@ -89,38 +46,26 @@ def test_a_fault_spares_the_copy_of_the_settings(start, compose_file, own):
     assert contents_of(own) == before
 
 
-@pytest.mark.parametrize("writer", ["a", "backup"])
-def test_a_running_node_that_could_write_to_a_folder_is_refused(
-    start, compose_file, own, up, writer
-):
-    """It has not done so yet. The same goes for a service that only reads the node's volume."""
-    archive = mounts(own, "archive")
-    services = {"a": NODE | {"volumes": ["/data", *archive]}}
-    if writer == "backup":
-        backup = {"image": "redis:7-alpine", "volumes": archive, "volumes_from": ["a:ro"]}
-        services = {"a": NODE, "backup": NODE | backup}
-    cluster = start(up(compose_file(services, groups={"nodes": ["a"]}, may_restore=["a"], **IDS)))
-    for fault in (PowerLoss("a"), BitRot("a"), RollingRestart("a", image=NODE["image"])):
-        with pytest.raises(UnsupportedError, match=f"{writer} can write to /archive"):
-            cluster.trial(fault).play()
+def test_a_fault_hits_the_copy_of_a_folder_with_data(up, start, compose_file, own):
+    """The original runs on that folder meanwhile."""
+    node = NODE | {"volumes": mounts(own, "data", "settings")}
+    before = contents_of(own)
+    cluster = start(up(compose_file({"a": node}, healthy={"a": "true"}, **IDS)))
+    assert cluster.exec("a", "head -1 /data/ids") == "own\n"
+    with cluster.trial(EmptyDisk("a")) as trial:
+        trial.expect_outcome("SILENT")
+    assert cluster.exec("a", "grep -rlx own /data /settings") == "/settings/start.sh\n"
+    assert contents_of(own) == before
 
 
-def test_a_folder_of_another_user_is_no_obstacle(start, compose_file, own, up):
-    """A new image may run as root, so it gets that folder read-only."""
-    (own / "settings").chmod(0o755)
-    command = (
-        "sh -c 'chown 4711 /data; exec setpriv --reuid=4711 --regid=4711 --clear-groups sleep 600'"
-    )
-    node = NODE | {"command": command, "volumes": ["/data", *mounts(own, "settings")]}
-    file = compose_file({"a": node}, healthy={"a": "true"}, may_restore=["a"], **IDS)
-    cluster = start(up(file), budget_s=20)
-    cluster.trial(RollingRestart("a", image="redis:7-alpine")).play()
-    assert "Read-only" in cluster.exec("a", "touch /settings/new 2>&1 || true")
-    release_disks(cluster)
-
-    (own / "settings/start.sh").chmod(0o666)
-    with pytest.raises(UnsupportedError, match="a can write to /settings"):
-        cluster.trial(PowerLoss("a"))
+def test_data_in_a_mounted_file_is_out_of_reach(start, compose_file, own):
+    """A fault that missed it would pass falsely."""
+    node = NODE | {"volumes": ["/data", *mounts(own, "state")]}
+    commands = {"write": {"a": "echo $$ID >>/state"}, "read": {"a": "cat /state"}}
+    cluster = start(compose_file({"a": node}, **commands))
+    with pytest.raises(UnsupportedError, match="a may keep data in /state"):
+        cluster.trial(PowerLoss("a")).play()
+    assert (own / "state").read_text() == "own\n"
 
 
 @pytest.fixture
@@ -137,7 +82,7 @@ def test_a_copy_is_as_writable_as_its_original(shared, start, compose_file, own)
     """This node never runs as root, so it cannot take a copy over by itself."""
     volumes = [*mounts(shared, "data", "state", "new"), *mounts(own, "settings")]
     node = NODE | {"user": "nobody", "volumes": volumes}
-    cluster = start(compose_file({"a": node}, copy_mounts={"a": ["/data"]}, **IDS))
+    cluster = start(compose_file({"a": node}, **IDS))
 
     writable = cluster.exec("a", "find /data /state /new /settings -writable")
 

@@ -1,13 +1,10 @@
 """Each way in which a fault of a whole disk could pass falsely."""
 
-from contextlib import nullcontext
-
 import pytest
 
 from straybit import BitRot, EmptyDisk, FullDisk, InvalidTrial, PowerLoss, TrialFailed
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.trial.acceptance import risks_behind
-from straybit.targets.compose.disks import restart_check
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -60,9 +57,9 @@ def test_a_store_that_ignores_a_full_disk_fails(start, compose_file):
 
 
 def test_a_node_that_exits_late_on_a_full_disk_is_started_again(start, compose_file):
-    """It also gets its time to save before it moves to the private disk."""
+    """It is unhealthy for some seconds first."""
     script = (
-        "trap 'sleep 4; echo saved >/data/state; exit' TERM; rm -f /tmp/sick; "
+        "rm -f /tmp/sick; "
         "while date >/data/$$(date +%N); do sleep 0.2; done; touch /tmp/sick; sleep 3; exit 1"
     )
     node = NODE | {"command": ["sh", "-c", script]}
@@ -70,7 +67,6 @@ def test_a_node_that_exits_late_on_a_full_disk_is_started_again(start, compose_f
     with cluster.trial(FullDisk("a")) as trial:
         trial.expect_outcome("CRASH")
     trial.expect_recovered()
-    assert cluster.exec("a", "cat /data/state") == "saved\n"
 
 
 def test_an_emptied_replica_must_get_its_data_again(start, compose_file):
@@ -117,31 +113,6 @@ def test_a_server_that_loads_its_own_backup_has_recovered(start, compose_file):
     with pytest.raises(TrialFailed, match="missing on db") as failure:
         cluster.trial(EmptyDisk("db")).play()
     assert risks_behind(failure.value) == ["lost writes"]
-
-
-@pytest.mark.parametrize(
-    ("file", "on_stop", "error", "message"),
-    [
-        ("/data/ids", ": >/data/ids", TrialFailed, "a lost data when straybit restarted"),
-        ("/data/ids", "true", None, ""),
-        ("/dev/shm/ids", "true", None, "it keeps them only in memory"),
-    ],
-    ids=["empties its file", "keeps its file", "cache"],
-)
-def test_the_move_to_private_disks_loses_nothing_unnoticed(
-    start, compose_file, caplog, monkeypatch, file, on_stop, error, message
-):
-    """A store may only lose what it does not write to a volume, and that is announced."""
-    monkeypatch.setattr(restart_check, "SEED_TIMEOUT_S", 3)
-    script = f"trap '{on_stop}; exit' TERM; touch {file}; sleep infinity & wait"
-    node = NODE | {"command": ["sh", "-c", script]}
-    commands = {"write": {"a": f"echo $$ID >>{file}"}, "read": {"a": f"cat {file}"}}
-    cluster = start(compose_file({"a": node}, **commands))
-    (fault,) = PowerLoss("a").bind(cluster._site)
-    with pytest.raises(error, match=message) if error else nullcontext():
-        fault.prepare()
-    is_announced = any("lost data" in line and message in line for line in caplog.messages)
-    assert is_announced == (file == "/dev/shm/ids")
 
 
 def test_a_shared_volume_needs_all_its_users(start, compose_file):

@@ -39,7 +39,7 @@ def test_a_power_failure(cluster, number):
 
 
 def test_no_warning_of_blindness_comes_between_two_tests_with_clients(compose_file, tmp_path):
-    """The clients are closed while the volumes are restored."""
+    """The second test gets a new copy, which has no clients while it starts."""
     file = compose_file({"a": NODE}, healthy={"a": "true"})
     (tmp_path / "test_it.py").write_text(TESTS)
     command = [sys.executable, "-m", "pytest", "test_it.py", f"--straybit-target={file}"]

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 from straybit import Compose
-from straybit.backends.containers.engine import ask_docker
 from straybit.targets.reference.clusters import Clusters
 
 
@@ -25,10 +24,3 @@ def straybit_target():
 @pytest.fixture
 def straybit_budgets():
     return {"detected": 1.0, "recovered": 6.0}
-
-
-@pytest.fixture
-def digest():
-    """Returns a digest of the names, bytes, owners, modes and times in /data of containers."""
-    script = "tar --create --sort=name --directory /data . | sha256sum"
-    return lambda *names: [ask_docker(["exec", name, "sh", "-c", script]) for name in names]

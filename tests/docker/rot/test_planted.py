@@ -1,20 +1,14 @@
 """The manual's test of bit rot passes on a correct store, and on none with a planted defect."""
 
-import signal
-
 import pytest
 
 from straybit import BitRot, InvalidTrial, TrialFailed
-from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.cluster import release_disks
 from straybit.chaos.workload.values import MARKER
-from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.disks import volumes
-from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
+from straybit.targets.compose.disks.agent import VolumeRefusedError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
-NODES = ("straybit-rot-planted-a-1", "straybit-rot-planted-b-1")
 RECORD = BitRot("a", path="*.record")
 
 
@@ -43,17 +37,15 @@ def play_unjudged(cluster, rot):
         cluster.trials.made = ()
 
 
-def test_a_repair_passes(cluster, digest):
-    """The receipt names the change, and the restore undoes everything since the trial began."""
-    before = digest(*NODES)
+def test_a_repair_passes(cluster):
+    """The receipt names the change. Even so, the next test needs a new copy."""
     trial = cluster.trial(RECORD)
     play_manual(trial)
     (receipt,) = trial.rot_receipts
     assert receipt.path.startswith("/data/sbdata")
     assert [(one.offset, one.before, one.after) for one in receipt.changes] == [(22, "30", "31")]
-    assert digest(*NODES) != before
     release_disks(cluster)
-    assert digest(*NODES) == before
+    assert cluster._site.system.is_spent
 
 
 @pytest.mark.parametrize(
@@ -122,57 +114,17 @@ def test_each_kind_of_damage(cluster, rot, outcome):
         ("/data/outside/passwd", "/data/outside is a symbolic link"),
     ],
 )
-def test_a_path_outside_the_volume_is_refused(cluster, digest, path, reason):
+def test_a_path_outside_the_volume_is_refused(cluster, path, reason):
     """No file changes, in the volumes or outside."""
-    target = ["exec", NODES[0], "cat", path]
-    before = digest(*NODES), ask_docker(target)
+    digest = f"tar --create --sort=name /data /peer | sha256sum; cat {path}"
+    before = cluster.exec("a", digest)
     with pytest.raises(VolumeRefusedError, match=reason):
         play_unjudged(cluster, BitRot("a", path=path, offset=0))
-    assert (digest(*NODES), ask_docker(target)) == before
-
-
-def test_too_much_data_is_refused(cluster, digest, monkeypatch):
-    """No file changes, and no snapshot stays."""
-    monkeypatch.setattr(volumes, "MAX_VOLUME_BYTES", 1)
-    before = digest(*NODES)
-    with pytest.raises(VolumeRefusedError, match="the limit of a snapshot"):
-        play_unjudged(cluster, RECORD)
-    assert digest(*NODES) == before
-    assert "rot-planted-snapshot" not in ask_docker(["volume", "ls"])
+    assert cluster.exec("a", digest) == before
 
 
 def test_the_files_with_the_workloads_data_are_listed(cluster):
-    """That needs no snapshot, and leaves out read-only mounts."""
+    """That leaves out read-only mounts."""
     paths = [file.path for file in cluster.disks.files_with(MARKER.encode())["a"]]
     assert paths[0] == "/data/journal"
     assert all(path.startswith("/data/sbdata") for path in paths[1:])
-
-
-@pytest.mark.parametrize(
-    "step",
-    ["pause", "CopyVolumes", "terminate", "DamageFile", "InspectFile", "kill", "RestoreVolumes"],
-)
-def test_ctrl_c_at_any_step_restores_the_volumes(cluster, digest, monkeypatch, step):
-    """They are the same byte for byte, and both nodes run."""
-    is_request = step[0].isupper()
-    owner, method = (AgentContainer, "_exchange") if is_request else (ComposeServices, step)
-    original = getattr(owner, method)
-
-    def interrupted(self, *arguments, **options):
-        result = original(self, *arguments, **options)
-        if not is_request or step.encode() in arguments[0]:
-            monkeypatch.setattr(owner, method, original)
-            signal.raise_signal(signal.SIGINT)
-        return result
-
-    def run_test():
-        try:
-            play_unjudged(cluster, RECORD)
-        finally:
-            release_disks(cluster)
-
-    before = digest(*NODES)
-    monkeypatch.setattr(owner, method, interrupted)
-    with pytest.raises(KeyboardInterrupt):
-        run_test()
-    assert digest(*NODES) == before

@@ -43,6 +43,6 @@ def test_a_healthy_replica_that_loses_data_is_spread(cluster):
 
 
 def test_a_control_finds_nothing(cluster):
-    """The snapshot and the restart do no harm by themselves."""
+    """The restart does no harm by itself."""
     with cluster.trial(BitRot("primary", path="*.aof", control=True)) as trial:
         trial.expect_outcome("MASKED")

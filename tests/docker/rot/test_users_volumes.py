@@ -1,12 +1,11 @@
-"""Containers that the user has started: what straybit refuses, and what a killed run leaves."""
+"""Containers that the user has started: bit rot hits their copy, and old snapshots still open."""
 
 import json
-import signal
-import subprocess
-import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 import pytest
+from witness import PRICE, in_each, state_of
 
 from straybit import BitRot, Compose
 from straybit.backends.containers.engine import EngineError, ask_docker
@@ -17,18 +16,15 @@ from straybit.targets.start import start_target
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 PROJECT = "straybit-rot-user"
-NODE = f"{PROJECT}-a-1"
+VOLUME = f"{PROJECT}_data"
 SNAPSHOT = f"straybit-{PROJECT}-snapshot"
-SERVICE = {"image": "python:3.12-slim", "command": "sleep infinity", "init": True}
-SUITE = """
-import os, time
-from straybit import BitRot
-
-def test_rot(cluster):
-    with cluster.trial(BitRot("a", value="19.99")):
-        os.kill(os.getpid(), {number})
-        time.sleep(60)
-"""
+STORED_LABELS = Path(__file__).parents[2] / "released/stored/0.6/snapshot/labels.json"
+SERVICE = {
+    "image": "python:3.12-slim",
+    "command": ["sh", "-c", "mkdir -p /data; touch /data/lock; exec sleep infinity"],
+    "init": True,
+}
+ROT = BitRot("a", value="19.99")
 
 
 @pytest.fixture
@@ -39,26 +35,25 @@ def undo(docker_engine):
 
 
 @pytest.fixture
-def start(tmp_path, undo):
+def up(tmp_path, undo):
     """Starts a project in which the service `a` has stored a price, and returns its file."""
 
-    def start(*, mounts=("data:/data",), volume=None, others=None, description=None):
+    def up(*, mounts=("data:/data",), volume=None, **description):
         file = tmp_path / "compose.yaml"
         model = {
             "name": PROJECT,
-            "services": {"a": {**SERVICE, "volumes": mounts}, **(others or {})},
+            "services": {"a": {**SERVICE, "volumes": mounts}},
             "volumes": {"data": volume or {}},
             "networks": {"default": {"internal": True}},
-            "x-straybit": description or {"may_restore": ["a"]},
+            "x-straybit": {"state": {"a": "cat /data/price"}, **description},
         }
         file.write_text(json.dumps(model))
         undo("compose", f"--file={file}", "down", "--volumes", "--timeout=0")
-        undo("volume", "rm", "--force", SNAPSHOT)
         ask_docker(["compose", f"--file={file}", "up", "--detach"])
-        ask_docker(["exec", NODE, "sh", "-c", "mkdir -p /data; echo 19.99 >/data/price"])
+        in_each(PROJECT, f"until [ -e /data/lock ]; do sleep 0.1; done; {PRICE}")
         return file
 
-    return start
+    return up
 
 
 @pytest.fixture
@@ -67,102 +62,86 @@ def folder(tmp_path):
     return tmp_path / "host"
 
 
-@pytest.fixture
-def expect_refusal(digest):
-    def expect(file, reason):
-        started_at = ["inspect", "--format={{.State.StartedAt}}", NODE]
-        before = digest(NODE), ask_docker(started_at)
-        with start_target(Compose(file)) as system:
-            with pytest.raises(VolumeRefusedError, match=reason):
-                cluster_of(system).trial(BitRot("a", value="19.99")).play()
-            assert (digest(NODE), ask_docker(started_at)) == before
-
-    return expect
+@contextmanager
+def witnessed_cluster(file):
+    """Yield the cluster of a file, and fail if the original has changed when it has ended."""
+    before = state_of(PROJECT)
+    with start_target(Compose(file)) as system:
+        system.trials.budgets = {"detected": 1.0, "recovered": 3.0}
+        yield cluster_of(system)
+    assert state_of(PROJECT) == before
 
 
-def test_a_bind_mount_is_refused(start, expect_refusal, folder):
-    """Its files are unchanged, and the node was not restarted; so it is for every refusal."""
-    expect_refusal(start(mounts=[f"{folder}:/data"]), "/data, which is a bind mount")
+def expect_rot_only_in_the_copy(file):
+    with witnessed_cluster(file) as cluster:
+        assert cluster.missing_permission(ROT) is None
+        with cluster.trial(ROT) as trial:
+            trial.expect_outcome("SILENT")
+        assert cluster.exec("a", "cat /data/price") == "39.99\n"
 
 
-def test_a_disguised_bind_mount_is_refused(start, expect_refusal, folder):
+def test_a_description_without_the_key_gets_a_copy(up):
+    """The keys that once allowed a rollback of the original are read, and do nothing."""
+    expect_rot_only_in_the_copy(up(may_restore=["a"], copy_mounts={"a": ["/data"]}))
+
+
+def test_a_bind_mount_is_copied(up, folder):
+    """It counts as data, since the node writes to it."""
+    expect_rot_only_in_the_copy(up(mounts=[f"{folder}:/data"]))
+
+
+def test_a_disguised_bind_mount_is_copied(up, folder):
     """A local volume can be a folder of the host."""
     options = {"type": "none", "o": "bind", "device": str(folder)}
-    expect_refusal(start(volume={"driver_opts": options}), "a driver or options")
+    expect_rot_only_in_the_copy(up(volume={"driver_opts": options}))
 
 
-def test_an_external_volume_is_refused(start, expect_refusal, undo):
-    """Even if it has the project's label."""
+def test_an_external_volume_that_another_container_uses_is_copied(up, undo):
+    """Neither is an obstacle."""
     name = f"{PROJECT}-external"
-    ask_docker(["volume", "create", f"--label=com.docker.compose.project={PROJECT}", name])
+    ask_docker(["volume", "create", name])
     undo("volume", "rm", name)
-    expect_refusal(start(volume={"external": True, "name": name}), "an external volume")
-
-
-def test_a_volume_that_another_container_uses_is_refused(start, expect_refusal, undo):
-    """Even if that container is not running."""
-    file = start()
-    name = f"{PROJECT}-outsider"
-    ask_docker(["create", f"--name={name}", f"-v{PROJECT}_data:/data", SERVICE["image"], "true"])
+    ask_docker(["create", f"--name={name}", f"-v{name}:/data", SERVICE["image"], "true"])
     undo("rm", name)
-    expect_refusal(file, f"also used by {name}")
+    expect_rot_only_in_the_copy(up(volume={"external": True, "name": name}))
 
 
-def test_a_containers_own_layer_is_refused(start, expect_refusal):
-    """It has no snapshot."""
-    expect_refusal(start(mounts=[]), "a has no writable volume")
+def test_a_containers_own_layer_is_refused(up):
+    """Bit rot only reaches volumes."""
+    with witnessed_cluster(up(mounts=[])) as cluster:
+        with pytest.raises(VolumeRefusedError, match="a has no writable volume"):
+            cluster.trial(ROT).play()
 
 
-def test_a_peer_with_a_bind_mount_is_refused(start, expect_refusal, folder):
-    """A restore would roll back only a part of the cluster."""
-    peer = {**SERVICE, "volumes": [f"{folder}:/data"]}
-    description = {"may_restore": ["a"], "groups": {"nodes": ["a", "b"]}}
-    expect_refusal(start(others={"b": peer}, description=description), "b may keep data in /data")
+def leave_snapshot():
+    """Save the volume as a killed run of 0.6 to 0.10 would have left it."""
+    created_at = ask_docker(["volume", "inspect", "--format={{.CreatedAt}}", VOLUME]).strip()
+    labels = json.loads(STORED_LABELS.read_text())
+    labels["straybit.snapshot"] = json.dumps({VOLUME: created_at})
+    options = [f"--label={key}={value}" for key, value in labels.items()]
+    ask_docker(["volume", "create", *options, SNAPSHOT])
+
+    mounts = [f"-v{VOLUME}:/data:ro", f"-v{SNAPSHOT}:/snapshot"]
+    script = f"mkdir /snapshot/complete; cp --archive /data /snapshot/complete/{VOLUME}"
+    ask_docker(["run", "--rm", "--network=none", *mounts, SERVICE["image"], "sh", "-c", script])
 
 
-def test_a_replica_without_a_volume_is_refused(start, expect_refusal):
-    """It would keep any damage that reached it."""
-    description = {"may_restore": ["a"], "state": {"a": "echo same", "b": "echo same"}}
-    expect_refusal(
-        start(others={"b": SERVICE}, description=description), "b has no writable volume"
-    )
+@pytest.mark.parametrize(("action", "copy"), [("restore", True), ("discard", False)])
+def test_the_user_decides_about_the_snapshot_of_a_killed_run(up, undo, straybit, action, copy):
+    """Until then, every run stops, changes nothing, and names both commands."""
+    file = up(copy=copy)
+    intact = state_of(PROJECT)
+    undo("volume", "rm", "--force", SNAPSHOT)
+    leave_snapshot()
+    in_each(PROJECT, "echo 39.99 >/data/price; touch /data/later")
+    damaged = state_of(PROJECT)
 
+    commands = f"`straybit snapshot restore {PROJECT}`.*`straybit snapshot discard {PROJECT}`"
+    with pytest.raises(EngineError, match=commands), start_target(Compose(file)):
+        pass
+    assert state_of(PROJECT) == damaged
 
-def test_every_restored_service_needs_may_restore(start, expect_refusal):
-    """That includes a healthy node's anonymous volume, and `may_damage` does not replace it."""
-    description = {"may_restore": ["a"], "may_damage": ["b"]}
-    file = start(others={"b": {**SERVICE, "volumes": ["/data"]}}, description=description)
-    expect_refusal(file, r"volumes of b, .* `may_restore: \[a, b\]`")
-
-
-def end_a_trial_with(number, file):
-    """Run a test that gets a signal after the damage, and wait until its guardian has ended."""
-    file.with_name("test_rot.py").write_text(SUITE.format(number=int(number)))
-    words = [sys.executable, "-m", "pytest", "--capture=no", f"--straybit-target={file}"]
-    run = subprocess.run(words, cwd=file.parent, capture_output=True, text=True, check=False)
-    assert run.returncode == -number, run.stdout
-
-
-def test_sigterm_restores_the_volumes(start, digest, folder):
-    """A read-only bind mount is no obstacle, and no snapshot stays."""
-    file = start(mounts=["data:/data", f"{folder}:/settings:ro"])
-    before = digest(NODE)
-    end_a_trial_with(signal.SIGTERM, file)
-    assert digest(NODE) == before
-    assert SNAPSHOT not in ask_docker(["volume", "ls"])
-
-
-@pytest.mark.parametrize("action", ["restore", "discard"])
-def test_the_user_decides_about_the_snapshot_of_a_killed_run(start, digest, straybit, action):
-    """The next run stops, changes nothing, and names both commands."""
-    file = start()
-    before = digest(NODE)
-    end_a_trial_with(signal.SIGKILL, file)
-    with pytest.raises(EngineError, match=f"`straybit snapshot {action} {PROJECT}`"):
-        with start_target(Compose(file)):
-            pass
-    assert ask_docker(["exec", NODE, "cat", "/data/price"]) == "39.99\n"
     run = straybit("snapshot", action, PROJECT)
     assert run.returncode == 0, run.stderr
-    assert (digest(NODE) == before) == (action == "restore")
+    assert state_of(PROJECT)["files"] == (intact if action == "restore" else damaged)["files"]
     assert SNAPSHOT not in ask_docker(["volume", "ls"])

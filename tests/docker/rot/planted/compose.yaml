@@ -23,4 +23,3 @@ x-straybit:
   state: {nodes: ask load price}
   write: {a: ask write $$ID}
   read: {nodes: ask read}
-  may_restore: [nodes]

@@ -11,7 +11,7 @@ from zlib import crc32
 
 PEER = os.environ["PEER"]
 DATA = Path("/data")
-HAS_MET_DAMAGE = DATA / "damaged"  # in the volume, so that a restore cures the node
+HAS_MET_DAMAGE = DATA / "damaged"
 BEHAVIOUR = Path("/tmp/behaviour")
 
 
