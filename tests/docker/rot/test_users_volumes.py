@@ -19,11 +19,7 @@ PROJECT = "straybit-rot-user"
 VOLUME = f"{PROJECT}_data"
 SNAPSHOT = f"straybit-{PROJECT}-snapshot"
 STORED_LABELS = Path(__file__).parents[2] / "released/stored/0.6/snapshot/labels.json"
-SERVICE = {
-    "image": "python:3.12-slim",
-    "command": ["sh", "-c", "mkdir -p /data; touch /data/lock; exec sleep infinity"],
-    "init": True,
-}
+SERVICE = {"image": "python:3.12-slim", "command": "sleep infinity", "init": True}
 ROT = BitRot("a", value="19.99")
 
 
@@ -38,11 +34,11 @@ def undo(docker_engine):
 def up(tmp_path, undo):
     """Starts a project in which the service `a` has stored a price, and returns its file."""
 
-    def up(*, mounts=("data:/data",), volume=None, **description):
+    def up(*, service=SERVICE, mounts=("data:/data",), volume=None, **description):
         file = tmp_path / "compose.yaml"
         model = {
             "name": PROJECT,
-            "services": {"a": {**SERVICE, "volumes": mounts}},
+            "services": {"a": {**service, "volumes": mounts}},
             "volumes": {"data": volume or {}},
             "networks": {"default": {"internal": True}},
             "x-straybit": {"state": {"a": "cat /data/price"}, **description},
@@ -50,7 +46,7 @@ def up(tmp_path, undo):
         file.write_text(json.dumps(model))
         undo("compose", f"--file={file}", "down", "--volumes", "--timeout=0")
         ask_docker(["compose", f"--file={file}", "up", "--detach"])
-        in_each(PROJECT, f"until [ -e /data/lock ]; do sleep 0.1; done; {PRICE}")
+        in_each(PROJECT, f"mkdir -p /data; {PRICE}")
         return file
 
     return up
@@ -87,7 +83,10 @@ def test_a_description_without_the_key_gets_a_copy(up):
 
 def test_a_bind_mount_is_copied(up, folder):
     """It counts as data, since the node writes to it."""
-    expect_rot_only_in_the_copy(up(mounts=[f"{folder}:/data"]))
+    writer = SERVICE | {"command": ["sh", "-c", "touch /data/lock; exec sleep infinity"]}
+    file = up(service=writer, mounts=[f"{folder}:/data"])
+    in_each(PROJECT, "until [ -e /data/lock ]; do sleep 0.1; done")
+    expect_rot_only_in_the_copy(file)
 
 
 def test_a_disguised_bind_mount_is_copied(up, folder):
