@@ -48,7 +48,7 @@ if "{step}" == "teardown":
 
 def test_disks(cluster):
     if {kills_guardian}:
-        doomed.append(cluster._site.system.disks.guardian._process)
+        doomed.append(cluster._site.disks.system.disks.guardian._process)
     with cluster.trial(FAULTS.get("{step}", PowerLoss("a"))):
         for node in "ab":
             cluster.exec(node, "echo 0 >/data/price; sync /data/price")

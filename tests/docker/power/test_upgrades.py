@@ -131,7 +131,7 @@ def test_upgrade(cluster):
         result = step(*arguments)
         if next(calls) == 2:
             if {kills_guardian}:
-                cluster._site.system.disks.guardian._process.kill()
+                cluster._site.disks.system.disks.guardian._process.kill()
             os.kill(os.getpid(), {number})
         return result
 

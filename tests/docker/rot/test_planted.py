@@ -45,7 +45,7 @@ def test_a_repair_passes(cluster):
     assert receipt.path.startswith("/data/sbdata")
     assert [(one.offset, one.before, one.after) for one in receipt.changes] == [(22, "30", "31")]
     release_disks(cluster)
-    assert cluster._site.system.is_spent
+    assert cluster._site.disks.system.is_spent
 
 
 @pytest.mark.parametrize(
