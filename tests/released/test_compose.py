@@ -15,6 +15,10 @@ from pathlib import Path
 import pytest
 from programs import STORED, STRAYBIT
 
+from straybit import Compose
+from straybit.chaos.errors import TargetError
+from straybit.targets.start import start_target
+
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 
 
@@ -61,18 +65,26 @@ def test_a_stored_way_is_the_baseline():
     and finds the hop as protected as it was.
     """
     baseline = f"--baseline={STORED}/0.3/way-compose.json"
-    way = json.loads(
-        output_of(*STRAYBIT, "follow", "--json", baseline, "--", "python3", "-S", "bank.py")
-    )
+    options = ["--in-place", "--json", baseline]
+    way = json.loads(output_of(*STRAYBIT, "follow", *options, "--", "python3", "-S", "bank.py"))
     (deposit,) = (hop for hop in way["hops"] if hop["message"] == "POST /deposits")
     assert "turned a deposit away" in deposit["noticed_by"]
     assert commands_run() == {"reset", "state"}
 
 
-def test_the_file_is_a_target():
+def test_traffic_for_the_original_is_refused_with_the_upgrade_step():
+    """The file now stands for a copy, which its `traffic` would miss."""
+    with pytest.raises(TargetError, match="(?s)would reach your own containers.*`copy: false`"):
+        with start_target(Compose("compose.yaml")):
+            pass
+    assert commands_run() == set()
+
+
+def test_the_file_is_a_target_after_the_upgrade_step():
     """A trial sends the `traffic`, and the line that `notices` names is a detection."""
+    Path("attach.yaml").write_text("x-straybit-for: compose.yaml\nx-straybit: {copy: false}\n")
     printed = output_of(
-        sys.executable, "-m", "pytest", "test_bank.py", "--straybit-target=compose.yaml"
+        sys.executable, "-m", "pytest", "test_bank.py", "--straybit-target=attach.yaml"
     )
     assert "1 passed" in printed
     assert commands_run() == {"reset", "state"}

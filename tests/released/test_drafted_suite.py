@@ -161,7 +161,7 @@ def test_a_description_of_a_copy_is_read(description):
 
 @pytest.fixture
 def run_drafted_test(docker_engine, project, monkeypatch):
-    """Run one test of the suite in containers, and return the only history that it stores."""
+    """Run one test of the suite in containers, and return the last history that it stores."""
     monkeypatch.setenv("COMPOSE_PROJECT_NAME", f"straybit-released-{os.getpid()}")
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
     (compose_file,) = project.glob("*compose.y*ml")
@@ -172,7 +172,7 @@ def run_drafted_test(docker_engine, project, monkeypatch):
         command = ("pytest", f"chaos-tests/test_chaos.py::{name}", *options)
         assert "1 passed" in user.run(" ".join(command))
         (stored,) = project.rglob("histories.ndjson")
-        (history,) = read_histories(stored)
+        *_, history = read_histories(stored)
         return history
 
     yield _run
@@ -182,9 +182,16 @@ def run_drafted_test(docker_engine, project, monkeypatch):
 @pytest.mark.docker
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("draft", ["0.9/redis-proxy"])
-def test_a_suite_with_a_proxy_runs(run_drafted_test):
-    """The drafted kill passes, and some of its writes go through the proxy."""
-    history = run_drafted_test("test_a_killed_node_comes_back")
+def test_a_suite_with_a_proxy_runs_on_a_copy(project, run_drafted_test):
+    """Its power failure needs no permission, and some of its writes go through the proxy."""
+    user = Project(project)
+    user.run("docker compose up --detach")
+    ask_start = f"docker inspect --format={{{{.State.StartedAt}}}} {user.name}-db-1"
+    first_start = user.run(ask_start)
+
+    history = run_drafted_test("test_a_power_failure_loses_nothing")
+
+    assert user.run(ask_start) == first_start
     assert any("lb" in operation.node for operation in history.log if operation.is_ok)
 
 

@@ -186,11 +186,3 @@ def test_init_says_where_to_open_the_copy(project):
         init.communicate()
     assert "Directory listing" in page
     assert init.returncode == 0
-
-
-def test_a_command_that_works_in_place_refuses_the_description(project):
-    """It would otherwise attach to the original."""
-    write(project, {"db": REDIS})
-    output = project.run("straybit follow --file compose.yaml -- true", exit_codes=[2])
-    assert "has `copy: true`" in output
-    assert not project.run("docker compose ps --all --quiet")

@@ -1,4 +1,4 @@
-"""The tests of a description with `copy: true` run side by side, each on its own copy."""
+"""The tests of a description run side by side, each on its own copy."""
 
 import json
 import os

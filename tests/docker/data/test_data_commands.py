@@ -36,13 +36,12 @@ def start(docker_engine, tmp_path):
             "init": True,
             "scale": scale,
         }
+        on_node = {key: {"node": text} for key, text in (COMMANDS | commands).items() if text}
         model = {
             "name": f"straybit-data-{os.getpid()}",
             "services": {"node": node},
             "networks": {"default": {"internal": True}},
-            "x-straybit": {
-                key: {"node": text} for key, text in (COMMANDS | commands).items() if text
-            },
+            "x-straybit": {"copy": False, **on_node},
         }
         file = tmp_path / "compose.yaml"
         file.write_text(json.dumps(model))
@@ -150,6 +149,7 @@ def test_two_groups_with_their_own_data_are_two_stores(docker_engine, tmp_path, 
         "volumes": {group: {} for group in groups},
         "networks": {"default": {"internal": True}},
         "x-straybit": {
+            "copy": False,
             "groups": groups,
             "write": dict.fromkeys(groups, "echo $$ID >>/data/ids"),
             "read": dict.fromkeys(groups, "cat /data/ids"),

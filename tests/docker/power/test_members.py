@@ -6,12 +6,10 @@ import pytest
 
 from straybit import InvalidTrial, Join, Kill, Retire, TrialFailed
 from straybit.backends.containers.engine import ask_docker
-from straybit.chaos.cluster import release_disks
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.operations import DataModel
 
 from .test_interruptions import NODE
-from .test_upgrades import containers_of
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -24,13 +22,12 @@ def replica(command):
 
 
 @pytest.fixture
-def file(compose_file, project):
+def file(compose_file):
     """The node `a` keeps ids in a file, and each spare one copies it in its own way."""
     spares = {
         "right": replica(FOLLOW.format(lines="+1")),
         "empty": replica("touch /data/ids; echo waiting for a peer; sleep infinity"),
         "only-new": replica(FOLLOW.format(lines="0")),
-        "bound": NODE | {"profiles": ["spare"], "volumes": [".:/data"]},
     }
     file = compose_file(
         {"a": NODE | {"volumes": ["first:/data"]}, **spares},
@@ -38,20 +35,16 @@ def file(compose_file, project):
         healthy={"nodes": "true"},
         write={"nodes": "test ! -e /feed && echo $$ID >>/data/ids"},
         read={"nodes": "cat /data/ids"},
-        may_restore=["nodes"],
     )
     file.write_text(
         json.dumps(json.loads(file.read_text()) | {"volumes": {"first": {}, "spare": {}}})
     )
-    yield file
-    ask_docker(["compose", f"--file={file}", "--profile=*", "down", "--volumes", "--timeout=0"])
+    return file
 
 
-def test_a_new_node_must_get_all_data(file, start, project):
-    """Each restore removes it, with its volumes."""
+def test_a_new_node_must_get_all_data(file, start):
+    """One that has joined is a node like any other."""
     cluster = start(file, budget_s=4)
-    before = containers_of(project)
-
     assert "right had all data within" in cluster.trial(Join("right")).play().why
     with cluster.trial(Kill("nodes")) as trial:
         pass
@@ -60,12 +53,8 @@ def test_a_new_node_must_get_all_data(file, start, project):
 
     with pytest.raises(TrialFailed, match=r"(?s)missing on empty.*waiting for a peer"):
         cluster.trial(Join("empty", like="a")).play()
-    release_disks(cluster)
     with pytest.raises(TrialFailed, match="missing on only-new"):
-        cluster.trial(Join("only-new")).play()
-    release_disks(cluster)
-    assert containers_of(project) == before
-    assert f"{project}_spare" not in ask_docker(["volume", "ls"])
+        start(file, budget_s=4).trial(Join("only-new")).play()
 
 
 SERVER = "touch /data/ids; exec python -m http.server --directory=/data"
@@ -90,28 +79,24 @@ def test_a_read_that_a_peer_answers_proves_nothing(file, start, read):
 
     with pytest.raises(InvalidTrial, match="nothing shows whether empty has got the data"):
         cluster.trial(Join("empty")).play()
-    release_disks(cluster)
-    why = cluster.trial(Join("right")).play().why
+    why = start(file, budget_s=20).trial(Join("right")).play().why
     assert f"right had all data {'in its files' if read == FETCH else 'within'}" in why
 
 
-def test_a_stopped_container_and_its_volume_stay_as_they_are(file, start, project):
-    """A copy of it joins, on an empty volume."""
-    compose = ["compose", f"--file={file}"]
-    ask_docker([*compose, "up", "--detach"])
-    ask_docker([*compose, "create", "right"])
-    cluster = start(file, budget_s=10)
-    before = containers_of(project)
+def test_a_new_node_lacks_the_data_of_its_stopped_container(file, up, start):
+    """It joins the copy on an empty volume."""
+    in_spare = ["compose", f"--file={file}", "run", "--rm", "-T", "right"]
+    ask_docker([*in_spare, "touch", "/data/old"])
+    ask_docker(["compose", f"--file={file}", "create", "right"])
+    cluster = start(up(file), budget_s=10)
     assert "right had all data within" in cluster.trial(Join("right")).play().why
-    release_disks(cluster)
-    assert containers_of(project) == before
-    assert not ask_docker([*compose, "run", "--rm", "-T", "right", "ls", "/data"]).strip()
+    assert cluster.exec("right", "ls /data") == "ids\n"
 
 
 def test_mistakes_are_errors_that_say_what_to_change(file, start):
     """None of them is a verdict on the store."""
     cluster = start(file)
-    mistakes = {"a": "has been running", "rihgt": "did you mean 'right'", "bound": "with `:ro`"}
+    mistakes = {"a": "has been running", "rihgt": "did you mean 'right'"}
     for service, message in mistakes.items():
         with pytest.raises(UnsupportedError, match=message):
             cluster.trial(Join(service))

@@ -2,7 +2,7 @@
 
 import pytest
 from drafted_suite import expect_verdicts
-from drafting import DOWN, POWER, ROT
+from drafting import DOWN, POWER
 from following_advice import add_lines
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
@@ -41,13 +41,13 @@ def test_compose_agrees(project, volumes, cause):
     assert ("19.99" in project.run(f"{ASK} get price")) == (not cause)
 
 
-def test_a_redis_without_a_volume_gets_the_faults_of_disks(project):
-    """In place, the temporary volume does not hide that a new container loses the data."""
+def test_a_redis_without_a_volume_gets_one_from_the_remedy(project):
+    """Until then, its disk cannot be tested."""
     project.write({"cache": REDIS})
-    assert "cache keeps its data in /data, which is in no volume" in project.init(in_place=True)
+    assert "cache keeps its data in /data, which is in no volume" in project.init()
+    assert POWER not in project.tests.read_text()
 
-    verdicts = {DOWN: LOST, POWER: LOST, ROT: "passed DETECTED"}
-    output = expect_verdicts(project, verdicts, QUICK)
+    output = expect_verdicts(project, {DOWN: LOST}, QUICK)
 
     assert "Likely cause: cache keeps its data in /data, which is in no volume." in output
     assert 'cluster.accept_risk("lost writes", "lost old data")' in output
@@ -56,16 +56,13 @@ def test_a_redis_without_a_volume_gets_the_faults_of_disks(project):
 
 
 def test_a_volume_beside_the_data_is_named(project):
-    """In the user's own container, that folder gets no volume, so its disk is left alone."""
+    """The copy of a running Redis loses its data as the original would."""
     command = "--appendonly yes --appendfsync always --dir /tmp"
     service = REDIS | {"command": command, "volumes": ["kept:/data"]}
     project.write({"cache": service}, volumes={"kept": {}})
-    project.init(in_place=True)
-    advice = "Its volume at /data has none of that data."
-    assert advice in expect_verdicts(project, {DOWN: LOST, POWER: "passed MASKED"}, QUICK)
-
     project.run(UP)
-    project.edit("# may_restore", "may_restore")
-    output = expect_verdicts(project, {DOWN: LOST, POWER: "skipped"}, QUICK)
-    assert advice in output
-    assert "`add_volumes` has no effect" in output
+    project.init()
+
+    output = expect_verdicts(project, {DOWN: LOST}, QUICK)
+
+    assert "Its volume at /data has none of that data." in output
