@@ -13,20 +13,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from straybit.compat.modules import install
 from straybit.exports import MODULE_OF
 
 if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
     from straybit.chaos.errors import CommandError, InvalidTrial, TrialFailed
     from straybit.chaos.faults.application import OrderlyReboot, Reboot, Update
+    from straybit.chaos.faults.bit_rot import BitRot
     from straybit.chaos.faults.disaster import Disaster
     from straybit.chaos.faults.down_and_up import DownAndUp
     from straybit.chaos.faults.empty_disk import EmptyDisk
     from straybit.chaos.faults.faulty_balancer import FaultyBalancer
     from straybit.chaos.faults.flips import BitFlip, Toxic
     from straybit.chaos.faults.host_faults import (
-        BitRot,
         FullDisk,
         Kill,
         Pause,
@@ -102,8 +101,6 @@ __all__ = [
     "stepped",
 ]
 
-install()
-
 
 def __getattr__(name: str) -> object:
     """Import names lazily, because the plugin imports this package in every pytest run."""
@@ -112,7 +109,4 @@ def __getattr__(name: str) -> object:
     if name not in MODULE_OF:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
-    from straybit.compat.classes import attach  # noqa: PLC0415 - see the docstring
-
-    attach()
     return getattr(import_module(MODULE_OF[name]), name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import lzma
 import os
 import shutil
 import subprocess
@@ -16,6 +17,7 @@ Case = TypeVar("Case")
 Result = TypeVar("Result")
 
 STORED = Path(__file__).parent / "stored"
+EXAMPLES = Path(__file__).parents[2] / "examples"
 STRAYBIT = (sys.executable, "-c", "from straybit.cli import main; main()")
 
 DEPOSIT = ("python", "-S", "bank.py")
@@ -29,6 +31,14 @@ ORDER = ("sh", "suite/order.sh")
 """The client of the ledger, in a copy of `stored/0.4`. It charges twice if a reply is lost."""
 
 
+def unpack_copy(folder: Path, copy: Path) -> Path:
+    """Copy a stored folder, unpack the files that are packed with xz, and return the copy."""
+    shutil.copytree(folder, copy)
+    for packed in copy.rglob("*.xz"):
+        packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
+    return copy
+
+
 def system_variables() -> dict[str, str]:
     """Return the environment variables with which `python`,
     `rclone` and `quick_pair:QuickPair` are found.
@@ -38,7 +48,7 @@ def system_variables() -> dict[str, str]:
     )  # a plugin of pytest, which wants to import it first
 
     folders = (Path(sys.executable).parent, Path(get_binary_path()).parent, os.environ["PATH"])
-    modules = f"{STORED}{os.pathsep}{STORED.parent}"
+    modules = f"{EXAMPLES}{os.pathsep}{STORED.parent}"
     return {"PATH": os.pathsep.join(map(str, folders)), "PYTHONPATH": modules}
 
 

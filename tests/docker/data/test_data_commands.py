@@ -9,6 +9,7 @@ import pytest
 from straybit import Compose, Kill, TrialFailed
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import DataModel
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.workload.once import survey
 from straybit.targets.cluster import Overrides, cluster_of
@@ -35,13 +36,12 @@ def start(docker_engine, tmp_path):
             "init": True,
             "scale": scale,
         }
+        on_node = {key: {"node": text} for key, text in (COMMANDS | commands).items() if text}
         model = {
             "name": f"straybit-data-{os.getpid()}",
             "services": {"node": node},
             "networks": {"default": {"internal": True}},
-            "x-straybit": {
-                key: {"node": text} for key, text in (COMMANDS | commands).items() if text
-            },
+            "x-straybit": {"copy": False, **on_node},
         }
         file = tmp_path / "compose.yaml"
         file.write_text(json.dumps(model))
@@ -149,6 +149,7 @@ def test_two_groups_with_their_own_data_are_two_stores(docker_engine, tmp_path, 
         "volumes": {group: {} for group in groups},
         "networks": {"default": {"internal": True}},
         "x-straybit": {
+            "copy": False,
             "groups": groups,
             "write": dict.fromkeys(groups, "echo $$ID >>/data/ids"),
             "read": dict.fromkeys(groups, "cat /data/ids"),
@@ -162,4 +163,5 @@ def test_two_groups_with_their_own_data_are_two_stores(docker_engine, tmp_path, 
         assert [cluster.leader(), cluster.leader("postgres")] == ["etcd-2", "postgres-2"]
         with with_workload(cluster), cluster.trial() as trial:
             pass
-    assert {store.name: list(store.replicas) for store in trial.history.stores} == groups
+    stores = trial.history.layouts_of(DataModel.ONCE)
+    assert {store.name: list(store.replicas) for store in stores} == groups

@@ -72,10 +72,7 @@ class ProxiedApplication:
         services = self.services
         if services.copy is not None:
             return False
-        if not self.is_temporary or services.description.may_damage:
-            return True
-        containers = {name: services.inspect(name) for name in services.names}
-        return any(find_foreign_mounts(services.application, containers))
+        return not self.is_temporary or bool(services.description.may_damage)
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
         """Return the result of `record_baseline`.

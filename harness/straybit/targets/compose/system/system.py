@@ -44,6 +44,7 @@ from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.dead import find_dead
 from straybit.targets.compose.containers.health import ContainerHealth
+from straybit.targets.compose.containers.original_access import AccessGuard
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.evidence.check_advice import DISK_CHECK
@@ -110,6 +111,8 @@ class ComposeSystem(InstrumentedSystem):
     """How long a new application would take, if one may replace this. No repair gets longer."""
     is_only_for_disaster = False
     """Whether it is sealed, although its description does not ask for that."""
+    guard: AccessGuard | None = None
+    """What keeps a test from the original, if this is a copy."""
 
     def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:
         self.backend = host
