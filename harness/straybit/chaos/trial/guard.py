@@ -13,6 +13,7 @@ from weakref import WeakSet
 
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError, UnsupportedError
+from straybit.chaos.gaps import Defect, Gap
 from straybit.chaos.history.problems import Problem, reported, sentences
 from straybit.chaos.history.records import STEADY_PROBE, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
@@ -101,6 +102,7 @@ class Guard(InstrumentedSystem):
 
         instruments = system if isinstance(system, InstrumentedSystem) else _Plain(system)
         self.probe_advice = instruments.probe_advice
+        self.accepted_gaps = instruments.accepted_gaps
         self.tainted_baseline = instruments.tainted_baseline
         self.has_tests_own_probe = instruments.has_tests_own_probe
         self.checksum = instruments.checksum
@@ -234,6 +236,14 @@ class Guard(InstrumentedSystem):
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
         """See InstrumentedSystem."""
         return self._instruments.explain_risks(history, risks)
+
+    def find_defects(self) -> Sequence[Defect]:
+        """See InstrumentedSystem."""
+        return self._instruments.find_defects()
+
+    def find_gaps(self) -> Sequence[Gap]:
+        """See InstrumentedSystem."""
+        return self._instruments.find_gaps()
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem."""
