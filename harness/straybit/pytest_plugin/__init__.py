@@ -18,7 +18,15 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import attempts, guarding, masking, reports, summary, with_writes, workers
+from straybit.pytest_plugin import (
+    attempts,
+    guarding,
+    masking,
+    reports,
+    summary,
+    with_writes,
+    workers,
+)
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,

@@ -37,7 +37,6 @@ from straybit.targets.compose.description.description import (
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.description.unusable import misspelling_of
 from straybit.targets.compose.disks.copy_disks import CopyDisks, CopyVolumes
-from straybit.targets.compose.disks.volumes import find_foreign_mounts
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.launch import Launcher
