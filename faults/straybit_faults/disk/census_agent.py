@@ -1,7 +1,7 @@
 """The program that reads a container's files. It answers requests until its input ends.
 
 It shares the container's process namespace, and so sees all its mounts through the first process.
-It follows no link, and opens files only to read them.
+It follows no link, and changes nothing but times of access.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import io
 import os
+import posixpath
 import re
 import stat
 from collections.abc import Collection, Iterator
@@ -19,7 +20,13 @@ from pathlib import Path
 import msgspec
 
 from straybit_faults.disk import census_protocol as protocol
-from straybit_faults.disk.census_protocol import CensusRequest, FileList, FileStatus
+from straybit_faults.disk.census_protocol import (
+    UNREAD,
+    CensusRequest,
+    FileList,
+    FileStatus,
+    FileTimes,
+)
 from straybit_faults.disk.serving import serve
 
 MAX_SEARCHED_BYTES = 16 * 10**6
@@ -50,6 +57,10 @@ class CensusAgent:
                 result = list(map(self._hash, paths))
             case protocol.ExamineFiles(paths, text):
                 result = [self._examine(path, text) for path in paths]
+            case protocol.MarkUnread(paths):
+                result = {path: times for path in paths if (times := self._mark_unread(path))}
+            case protocol.ListTimes(folders):
+                result = dict(self._list_times(folders))
         Path(self._root).stat()  # otherwise, all files would seem to be missing
         return result
 
@@ -125,10 +136,31 @@ class CensusAgent:
             return protocol.FileTraits(status.st_ino, text.encode() in content)
         return None
 
+    def _mark_unread(self, path: str) -> FileTimes | None:
+        """A read of our own proves that the file system records reads."""
+        with suppress(OSError), self._open(path) as file:
+            status = os.fstat(file.fileno())
+            os.utime(file.fileno(), ns=(UNREAD, status.st_mtime_ns))
+            file.read(1)
+            after_read = os.fstat(file.fileno())
+            os.utime(file.fileno(), ns=(UNREAD, after_read.st_mtime_ns))
+            return None if after_read.st_atime_ns == UNREAD else _times_of(status)
+        return None
+
+    def _list_times(self, folders: Collection[str]) -> Iterator[tuple[str, FileTimes]]:
+        for folder in folders:
+            for name, status in _entries_of(f"{self._root}{folder}/"):
+                if _is_text(name):
+                    yield posixpath.join(folder, name), _times_of(status)
+
     def _hash(self, path: str) -> str | None:
         with suppress(OSError), self._open(path) as file:
             return hashlib.file_digest(file, "sha1").hexdigest()
         return None
+
+
+def _times_of(status: os.stat_result) -> FileTimes:
+    return FileTimes(status.st_ino, status.st_atime_ns, status.st_mtime_ns)
 
 
 def _entries_of(folder: str) -> Iterator[tuple[str, os.stat_result]]:

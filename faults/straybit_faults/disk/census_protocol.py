@@ -6,11 +6,22 @@ from typing import NamedTuple
 
 import msgspec
 
+UNREAD = 0
+"""The time of access of a file that nobody has read since `MarkUnread`."""
+
 
 class FileStatus(NamedTuple):
     """`written` is the time of the last write, in nanoseconds."""
 
     size: int
+    written: int
+
+
+class FileTimes(NamedTuple):
+    """When an inode was last `read` and `written`, in nanoseconds."""
+
+    inode: int
+    read: int
     written: int
 
 
@@ -64,4 +75,16 @@ class ExamineFiles(_Request, frozen=True):
     text: str
 
 
-CensusRequest = ListFiles | InspectPaths | HashFiles | ExamineFiles
+class MarkUnread(_Request, frozen=True):
+    """Set the time of access of some files to `UNREAD`, and return their earlier `FileTimes`."""
+
+    paths: list[str]
+
+
+class ListTimes(_Request, frozen=True):
+    """Return the `FileTimes` of each entry of some folders, by its path."""
+
+    folders: list[str]
+
+
+CensusRequest = ListFiles | InspectPaths | HashFiles | ExamineFiles | MarkUnread | ListTimes

@@ -85,6 +85,13 @@ def find_unread(history: TrialHistory) -> Iterator[Gap]:
                 name = change.dataset.name
                 sentence = f"straybit could not check {name} in {owner} ({reason})."
                 yield Gap.of_data(owner, name, sentence)
+        for folder in check.files.folders if check.files else ():
+            if reason := folder.why_unread:
+                sentence = (
+                    f"{owner} has lost the content of {folder.example}, "
+                    f"and straybit could not tell whether a restart needs that ({reason})."
+                )
+                yield Gap.of_data(owner, folder.folder, sentence)
         why_unlisted = check.files.why_unread if check.files else unlisted.get(check.store, "")
         if why_unlisted:
             sentence = f"straybit could not list the data of {owner} ({why_unlisted})."

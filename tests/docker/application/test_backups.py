@@ -119,7 +119,7 @@ def test_an_old_backup_loses_acknowledged_writes(start):
 
 
 def test_a_volume_that_stays_empty_fails(start):
-    """No row names its files."""
+    """No row names its file."""
     cluster = gallery(
         start,
         [DUMP, TAR],
@@ -127,8 +127,7 @@ def test_a_volume_that_stays_empty_fails(start):
         volumes=["keys:/keys"],
         prepare={"web": "echo secret >/keys/signing"},
     )
-    cluster.restart("web")  # the file is older than the process now
-    assert "such as /keys/signing, and nothing else of that volume" in failure_of(cluster)
+    assert "such as /keys/signing, which nothing makes again" in failure_of(cluster)
 
 
 def test_a_restore_of_nothing_is_no_pass(start):

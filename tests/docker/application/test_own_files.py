@@ -56,8 +56,8 @@ def upload_in_original(project):
     script = f'until python -c "{request}" 2>/dev/null; do sleep 0.2; done'
     (project.folder / "upload.sh").write_text(script)
     project.run("docker compose up --detach")
-    project.run("docker compose cp upload.sh web:/upload.sh")
-    project.run("docker compose exec -T web sh /upload.sh")
+    project.run("docker compose cp upload.sh web:/tmp/upload.sh")
+    project.run("docker compose exec -T web sh /tmp/upload.sh")
 
 
 def test_data_in_a_volume_survives(start):
@@ -66,7 +66,7 @@ def test_data_in_a_volume_survives(start):
     for fault in (Reboot(), DownAndUp()):
         notes = notes_of(passes(cluster, fault))
     assert "compared 2 rows of your table /data/photos.db:photos" in notes
-    assert "web lost files in /tmp/sessions, which no volume keeps" in notes
+    assert "disposable: /tmp/sessions (in a place for temporary files)" in notes
     assert "/data/access.log" not in notes
     assert "no data yet" not in notes
 
@@ -80,28 +80,54 @@ def test_data_in_a_volume_survives(start):
     ],
     ids=["layer", "anonymous", "tmpfs"],
 )
-def test_uploads_that_a_row_names_must_survive(start, settings, place):
+def test_uploads_must_survive(start, settings, place):
     """The failure has the folder, the count, an example and both remedies, but no contents."""
     cluster = start(gallery(uploads="/srv/uploads", **settings), DESCRIPTION, volumes=["data"])
     message = failure_of(cluster, DownAndUp())
     assert "your folder /srv/uploads in web has lost 2 files, such as /srv/uploads/2027" in message
-    assert f"which a row names. It is {place}" in message
+    assert f"which nothing makes again. It is {place}" in message
     assert 'volumes: ["web-srv-uploads:/srv/uploads"]' in message
     assert 'add to own_data:\n    web: {exempt: ["/srv/uploads"]}' in message
     assert "secret" not in message
 
 
-def test_a_thumbnail_that_a_request_makes_again_only_gets_a_warning(start):
-    """The page names it, and so a browser would have it made."""
-    source = f"""
+COUNTER = f"""
+import os
+os.makedirs("/srv/journal", exist_ok=True)
+os.makedirs("/srv/output", exist_ok=True)
+journal = open("/srv/journal/0001", "a+", buffering=1)
+journal.seek(0)
+print(os.urandom(8).hex(), "entries:", len(journal.readlines()), file=open("/srv/output/a", "a"))
 def answer(request):
-    if request.path == "/small-cat.png":
-        open("/srv/small-cat.png", "w").write("pixels")
-    return "<img src=small-cat.png>"
+    if request.path == "/upload":
+        print("an entry", file=journal)
+    return "counter"
 {SERVE}"""
-    description = {**DESCRIPTION, "prepare": "curl -fsS web:8000/small-cat.png"}
-    cluster = start({"web": python(source, **POLICY)}, description)
-    assert "web lost files in /srv" in notes_of(passes(cluster, DownAndUp()))
+
+
+@pytest.mark.parametrize("mounts", [[], ["/srv"]], ids=["layer", "anonymous"])
+def test_a_restart_tells_state_from_a_log(start, mounts):
+    """Both only grow, and a new container makes both again."""
+    cluster = start({"web": python(COUNTER, volumes=mounts, **POLICY)}, DESCRIPTION)
+    message = failure_of(cluster, DownAndUp())
+    assert "content of 1 file, such as /srv/journal/0001, which a restart reads back" in message
+    assert "such as /srv/output" not in message
+
+
+def test_a_log_is_listed_as_disposable(start):
+    """The application works on after the restart that shows it."""
+    description = {**DESCRIPTION, "prepare": "true"}
+    cluster = start({"web": python(COUNTER, **POLICY)}, description)
+    notes = notes_of(passes(cluster, DownAndUp()))
+    assert "disposable: /srv/output/a (it is made again, and no restart reads it)" in notes
+    passes(cluster, Kill("web"))
+
+
+def test_keep_overrules_a_convention(start):
+    """This application has its uploads in /tmp."""
+    description = {**DESCRIPTION, "own_data": {"web": {"keep": ["/tmp/uploads"]}}}
+    cluster = start(gallery(uploads="/tmp/uploads"), description, volumes=["data"])
+    assert "your folder /tmp/uploads in web has lost 2 files" in failure_of(cluster, DownAndUp())
 
 
 def test_the_line_of_the_failure_exempts_a_folder(start):
@@ -194,28 +220,16 @@ def answer(request):
         open("/srv/pages/a", "w").write("text")
         open("/srv/pages/cat.png", "w").write("pixels")
         open("/data/has-pages", "w").write("yes")
-    return eval(os.environ["ANSWER"]) if os.path.exists("/data/has-pages") else ""
+    return os.stat("/srv/pages/a").st_size if os.path.exists("/data/has-pages") else ""
 {SERVE}"""
 
 
-@pytest.mark.parametrize(
-    ("answer", "words"),
-    [
-        ("'<img src=/media/cat.png>'", "such as /srv/pages/cat.png, which a page names"),
-        ("os.stat('/srv/pages/a').st_size", "and a page that had worked no longer does"),
-    ],
-    ids=["names", "needs"],
-)
-def test_a_page_shows_that_a_file_is_data(start, answer, words):
-    """There is no database."""
-    source = PAGE.replace("print(repr(error))", "print(error)")
-    web = python(source, environment={"ANSWER": answer}, volumes=["data:/data"])
+def test_a_page_that_fails_for_its_lost_files_names_them(start):
+    """There is no database, and the application does not recover."""
+    web = python(PAGE, volumes=["data:/data"])
     description = {**DESCRIPTION, "prepare": UPLOAD}
-    message = failure_of(
-        start({"web": web}, description, volumes=["data"], budget_s=3), DownAndUp()
-    )
-    assert "your folder /srv/pages in web has lost 2 files" in message
-    assert words in message
+    cluster = start({"web": web}, description, volumes=["data"], budget_s=3)
+    assert "your folder /srv/pages in web has lost 2 files" in failure_of(cluster, DownAndUp())
 
 
 def test_uploads_that_are_lost_with_their_rows_are_named(start, project):

@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 MS_RDONLY = 1
-MS_NOATIME = 1 << 10
+MS_RELATIME = 1 << 21
 MS_BIND = 1 << 12
 _WAIT_WRITE_WAIT = 7
 

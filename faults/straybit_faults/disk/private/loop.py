@@ -63,7 +63,7 @@ class LoopDisk:
 
     def mount(self) -> None:
         """Mount the disk. After a shutdown, this replays its journal."""
-        kernel.mount(self.device, self.root, "ext4", kernel.MS_NOATIME, _MOUNT_OPTIONS)
+        kernel.mount(self.device, self.root, "ext4", kernel.MS_RELATIME, _MOUNT_OPTIONS)
 
     def unmount(self) -> None:
         """Wait until nobody has the file system, since a new mount would only share it."""

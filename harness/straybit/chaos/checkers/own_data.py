@@ -5,7 +5,7 @@ straybit does not see the application's writes, so a difference alone proves not
 Each rule names a difference that no client can have caused. The last rule takes any other one,
 which is harm only if a node has restarted, and nobody else could write.
 Beside an application whose statements are known, it is enough that none of those explains it.
-A file is lost in many harmless ways, so that is harm only with evidence that the file is data.
+The files of a service come with their rulings.
 """
 
 from __future__ import annotations
@@ -97,6 +97,7 @@ def _harm_to_files(change: FolderChange, check: OwnDataCheck, history: TrialHist
     risk, event = {
         FileFate.MISSING: (Risk.LOST_OLD_DATA, f"has lost {files}"),
         FileFate.EMPTIED: (Risk.LOST_OLD_DATA, f"has lost the content of {files}"),
+        FileFate.REBUILT: (Risk.LOST_OLD_DATA, f"has lost the content of {files}"),
         FileFate.CORRUPT: (Risk.WRONG_DATA, f"has other bytes in {files}"),
     }[change.fate]
     if check.is_restored:

@@ -107,14 +107,16 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
 
 class FileFate(StrEnum):
-    """What has become of a file that was at rest."""
+    """What has become of a file."""
 
     MISSING = "missing"
     EMPTIED = "emptied"
     CORRUPT = "corrupt"
     """It has other bytes, although nobody has written it."""
     REBUILT = "rebuilt"
-    """A new container has made it again, which its start alone had not."""
+    """The application has made a file of that name again, with other bytes."""
+    REPRODUCED = "reproduced"
+    """The application has made it again, with the same bytes."""
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -126,7 +128,11 @@ class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     count: int
     example: str
     evidence: str = ""
-    """Why the example is known to be data, as in `which a row names`."""
+    """Why that is harm, as in `which a restart reads back`."""
+    disposable: str = ""
+    """Why that is no harm, as in `in a place for caches`."""
+    why_unread: str = ""
+    """Why straybit could not find out."""
     is_recent: bool = False
     """Whether the example was made during the trial, around a backup."""
 

@@ -1,16 +1,15 @@
-"""What counts as a lost file, as its name, and as a statement that wipes a table."""
+"""What counts as the folder of a file, as its name, and as a statement that wipes a table."""
 
 import sqlite3
 from contextlib import closing
 
 import pytest
 
-from straybit.chaos.history.own_data import FileFate, Place
+from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.survey import Dataset
 from straybit.engine.state.readers.sqlite_image import read_image
 from straybit.stores.own_data.sqlite import read_database
 from straybit.targets.compose.own_data.census import LAYER, Census, Storage
-from straybit.targets.compose.own_data.fates import Aftermath, FileHistory
 from straybit.targets.compose.own_data.mentions import FileNames
 from straybit.targets.compose.own_data.statements import StatementLog
 from straybit.targets.compose.writes.way import find_new_folders
@@ -20,36 +19,11 @@ from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
 STORAGES = {LAYER: Storage(Place.LAYER, "a"), "/data": Storage(Place.MOUNT, "")}
-STARTED, TRIAL = 100, 200
-OLD, OF_START, NEW = FileStatus(5, 50), FileStatus(5, 110), FileStatus(7, 210)
+NEW = FileStatus(7, 210)
 
 
 def census(files):
-    return Census(storages=STORAGES, all_files=files, started=STARTED)
-
-
-@pytest.mark.parametrize(
-    ("path", "states", "fate", "is_proven"),
-    [
-        ("/srv/a", (OLD, OLD, None), FileFate.MISSING, False),
-        ("/srv/a", (OLD, OLD, FileStatus(3, 10)), FileFate.MISSING, False),  # that of the image
-        ("/srv/a", (OLD, OLD, NEW), FileFate.REBUILT, False),
-        ("/srv/pid", (OF_START, OF_START, NEW), None, False),
-        ("/srv/log", (OLD, OF_START, None), None, False),
-        ("/data/a", (OLD, OLD, FileStatus(0, 210)), FileFate.EMPTIED, True),
-        ("/data/log", (OF_START, OF_START, FileStatus(0, 210)), FileFate.EMPTIED, False),
-        ("/data/a", (OLD, OLD, FileStatus(2, 50)), FileFate.CORRUPT, True),
-        ("/data/a", (OLD, OLD, NEW), None, False),
-    ],
-)
-def test_the_fate_of_a_file_in_a_new_container(path, states, fate, is_proven):
-    """The states are those before the baseline, before the trial, and after it."""
-    history = FileHistory()
-    for state in states[:2]:
-        resting = history.add(census({path: state} if state else {}))
-    after = Aftermath(files={path: states[2]}, digests={}, discarded={LAYER}, began=TRIAL)
-    fates = resting.find_fates(after)
-    assert (fates.get(path), bool(resting.prove_alone(fates, after))) == (fate, is_proven)
+    return Census(storages=STORAGES, all_files=files)
 
 
 @pytest.mark.parametrize(
@@ -93,14 +67,6 @@ def test_only_a_surviving_file_makes_a_name_ambiguous():
     both, row = {picture, thumbnail}, ["3f2a9c0d11e84b7a.jpg"]
     assert FileNames(both, both).find_in(row) == both
     assert FileNames([thumbnail], both).find_in(row) == set()
-
-
-@pytest.mark.parametrize("evidence", [{}, {"/data/a": "which a row names"}])
-def test_a_new_file_that_has_left_a_volume_counts_only_with_evidence(evidence):
-    """It may have been temporary."""
-    resting = FileHistory().add(census({"/data/a": OF_START}))
-    after = Aftermath(files={"/data/a": None}, digests={}, discarded=(), began=TRIAL)
-    assert len(resting.group(resting.find_fates(after), evidence, lambda _: False)) == len(evidence)
 
 
 def test_a_torn_log_is_read_as_sqlite_reads_it(tmp_path):

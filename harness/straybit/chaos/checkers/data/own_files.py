@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.chaos.checkers.messages.wording import count_of
-from straybit.chaos.history.own_data import FileFate, OwnDataCheck, Place
+from straybit.chaos.history.own_data import FileCheck, OwnDataCheck
 
 MAX_FOLDERS = 4
 NO_DATA_YET = (
@@ -26,36 +26,31 @@ def describe_files(check: OwnDataCheck) -> str:
         line = f"straybit found no files at rest in {check.store}"
     if files.why_unread:
         line = f"in {check.store}, the last trial compared no files"
-    return "; ".join([line, *check.omissions])
+    return "; ".join([line, *check.omissions, *_describe_disposable(files)])
+
+
+def _describe_disposable(files: FileCheck) -> Iterator[str]:
+    by_reason = defaultdict(list)
+    for change in files.folders:
+        if change.disposable:
+            by_reason[change.disposable].append(
+                change.example if change.count == 1 else change.folder
+            )
+    for reason, names in by_reason.items():
+        yield f"disposable: {_list_some(names)} ({reason})"
 
 
 def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
-    """Yield a sentence for each fate of files that are not known to be data. It has no counts."""
-    if (files := check.files) is None:
-        return
-    by_fate = defaultdict(list)
-    for change in files.folders:
-        if not change.evidence:
-            by_fate[change.fate, change.place is Place.MOUNT].append(change.folder)
-    for (fate, is_mounted), folders in by_fate.items():
-        names = ", ".join(folders[:MAX_FOLDERS]) + " and more" * (len(folders) > MAX_FOLDERS)
-        if fate is FileFate.REBUILT:
-            yield f"a new container of {check.store} had to build files in {names} again"
-        elif check.is_restored and is_mounted:
-            yield (
-                f"after the restore, {check.store} lacks files in {names}, or has others. "
-                "No row or page names them; if they are data, add them to the backup"
-            )
-        elif fate is FileFate.MISSING and not is_mounted:
-            yield (
-                f"{check.store} lost files in {names}, which no volume keeps. "
-                "No row or page names them; if they are data, mount a volume there"
-            )
-        else:
-            yield (
-                f"in {check.store}, files in {names} were deleted or changed. "
-                "No row or page names them, so the application may have done that"
-            )
+    """Yield a sentence about the lost files that have no ruling, as in the histories of 0.10."""
+    changes = check.files.folders if check.files else ()
+    if folders := [one.folder for one in changes if not (one.evidence or one.disposable)]:
+        names = _list_some(folders)
+        yield f"{check.store} lost files in {names}, and straybit cannot tell whether that is harm"
+
+
+def _list_some(names: Iterable[str]) -> str:
+    unique = list(dict.fromkeys(names))
+    return ", ".join(unique[:MAX_FOLDERS]) + " and more" * (len(unique) > MAX_FOLDERS)
 
 
 def count_compared(checks: Sequence[OwnDataCheck]) -> int:

@@ -12,8 +12,8 @@ from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.compose.backups.scope import DisasterScope
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.containers.dead import find_dead
-from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.system.readiness import START_POLL_S
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
@@ -41,8 +41,12 @@ class Revival:
         self._services = system.backend.services
         self._scope = scope
         self._answers = answers
-        self._compose = ComposeCommands(system, copy, with_jobs=False)
-        self._with_jobs = ComposeCommands(system, copy, with_jobs=True)
+        self._compose = ComposeCommands(
+            system.backend.services, copy, guardian=system.disks.guardian, with_jobs=False
+        )
+        self._with_jobs = ComposeCommands(
+            system.backend.services, copy, guardian=system.disks.guardian, with_jobs=True
+        )
         self._healthy: list[str] = []
         self._after_restart: Sequence[str] = ()
 

@@ -16,16 +16,12 @@ MAX_TITLE_LENGTH = 100
 
 @dataclass(frozen=True)
 class PageAnswer:
-    """The `links` include the target of a redirection, which is also the `location`.
-
-    `sources` are the addresses of its images, and of all else that it embeds.
-    """
+    """The `links` include the target of a redirection, which is also the `location`."""
 
     status: int
     location: str = ""
     title: str = ""
     links: tuple[str, ...] = field(default=(), compare=False)
-    sources: tuple[str, ...] = field(default=(), compare=False)
 
     @classmethod
     def of_reply(cls, status: int, location: str, html: str) -> PageAnswer:
@@ -39,7 +35,7 @@ class PageAnswer:
             location = ""
         title = " ".join(parser.title.split())
         links = tuple(filter(None, [location, *parser.links]))
-        return cls(status, location, title, links, tuple(parser.sources))
+        return cls(status, location, title, links)
 
     @property
     def is_failure(self) -> bool:
@@ -50,11 +46,6 @@ class PageAnswer:
     def is_refusal(self) -> bool:
         """Whether the page is unknown, or needs a login."""
         return self.status >= HTTPStatus.BAD_REQUEST and not self.is_failure
-
-    @property
-    def is_not_found(self) -> bool:
-        """Whether the server says that there is no such page."""
-        return self.status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE)
 
     @property
     def is_throttled(self) -> bool:
@@ -109,12 +100,10 @@ class _PageParser(HTMLParser):
         super().__init__()
         self.title = ""
         self.links: list[str] = []
-        self.sources: list[str] = []
         self._is_in_title = False
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         self._is_in_title = tag == "title" and not self.title  # a drawing may have one, too
-        self.sources += [value for name, value in attrs if name == "src" and value]
         if tag == "a":
             self.links += [value for name, value in attrs if name == "href" and value]
 

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import math
-import string
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
-from urllib.parse import quote, urljoin, urlsplit
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.workload.recorder import describe_error
-from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
+from straybit.targets.compose.callers.answers import PageBaseline
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.callers.ports import listening_ports
 from straybit.targets.compose.callers.proof import RequestProof
@@ -108,30 +105,6 @@ class ServiceCheck:
         """Ask for them only to cause requests."""
         for page in self.settings.pages:
             self._why_page_fails(page)
-
-    def read_pages(self) -> Iterator[tuple[PageAnswer, bool]]:
-        """Yield the answer of each page that gives one, and whether that has changed."""
-        for page, baseline in self._baselines.items():
-            with suppress(OSError):
-                answer = self._client.get(self.name, page)
-                yield answer, bool(baseline.describe_change(answer))
-
-    def read_addresses(self) -> Iterator[tuple[str, Callable[[], None]]]:
-        """Yield the links and the sources in its pages, each with a function that requests it."""
-        for page in self._baselines:
-            with suppress(OSError):
-                answer = self._client.get(self.name, page)
-                for address in (*answer.links, *answer.sources):
-                    yield address, partial(self._follow, page, address)
-
-    def _follow(self, page: Page, address: str) -> None:
-        """Whatever host the address has, the request goes to this container."""
-        with suppress(OSError, ValueError):
-            target = urlsplit(urljoin(page.path, address))._replace(
-                scheme="", netloc="", fragment=""
-            )
-            path = quote(target.geturl(), safe=string.punctuation)
-            self._client.get(self.name, replace(page, path=path))
 
     def forget_pages(self) -> None:
         """Accept any answer that is no failure, since a test may have changed them on purpose."""

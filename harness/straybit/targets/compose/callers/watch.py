@@ -24,7 +24,6 @@ from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.trial_links import ComposeLinks
-from straybit.targets.compose.callers.answers import PageAnswer
 from straybit.targets.compose.callers.check import ServiceCheck
 from straybit.targets.compose.callers.coverage import describe_unchecked
 from straybit.targets.compose.callers.pages import PageClient
@@ -253,15 +252,6 @@ class CallerWatch:
             return callers
         callees = {link.callee for link in self.links if link.caller == service_of(name)}
         return [name, *(other for other in callers if service_of(other) in callees)]
-
-    def read_addresses(self) -> dict[str, Callable[[], None]]:
-        """Return the links and the sources in all pages, each with a function that requests it."""
-        return {address: get for check in self._needed for address, get in check.read_addresses()}
-
-    def find_changed_answers(self, name: str) -> list[PageAnswer]:
-        """Return those of a container's own pages that are not as before the trial."""
-        own = (check for check in self._needed if check.name == name)
-        return [answer for check in own for answer, is_new in check.read_pages() if is_new]
 
     def has_check(self, name: str) -> bool:
         """Return whether a dependent is one of the `callers`. A store's proxy is not."""

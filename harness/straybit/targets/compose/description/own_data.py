@@ -13,14 +13,26 @@ EXAMPLE = "{web: {exempt: [/app/cache]}}"
 
 
 class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """`exempt` has files, folders and tables (`FILE:TABLE`) that may be lost, or patterns."""
+    """`exempt` has files, folders and tables (`FILE:TABLE`) that may be lost, or patterns.
+
+    `keep` has files, folders or patterns that must survive, although they look disposable.
+    """
 
     exempt: tuple[str, ...] = ()
+    keep: tuple[str, ...] = ()
 
     @property
     def patterns(self) -> tuple[str, ...]:
         """The same, as the paths of folders are compared."""
         return tuple(pattern.rstrip("/") or pattern for pattern in self.exempt)
+
+    def must_keep(self, path: str) -> bool:
+        """Return whether `keep` names a file, or a folder around it."""
+        return any(
+            f"{path}/".startswith(f"{pattern.rstrip('/')}/")
+            or fnmatchcase(f"{path}/", f"{pattern.rstrip('/')}/*")
+            for pattern in self.keep
+        )
 
     def is_exempt(self, name: str) -> bool:
         """Return whether a table may be lost."""
@@ -38,10 +50,11 @@ def find_mistakes(
         )
         yield DescriptionError(message, ["own_data"])
     for service, settings in own_data.items():
-        for pattern in settings.patterns:
-            if not pattern.startswith(("/", "*")):
-                message = (
-                    f"own_data.{service}.exempt: write {shown(pattern)!r} as a whole path in the "
-                    "container, such as /app/cache, or as a pattern, such as `*.log`."
-                )
-                yield DescriptionError(message, ["own_data", service, "exempt"])
+        for key, patterns in {"exempt": settings.patterns, "keep": settings.keep}.items():
+            for pattern in patterns:
+                if not pattern.startswith(("/", "*")):
+                    message = (
+                        f"own_data.{service}.{key}: write {shown(pattern)!r} as a whole path in "
+                        "the container, such as /app/cache, or as a pattern, such as `*.log`."
+                    )
+                    yield DescriptionError(message, ["own_data", service, key])

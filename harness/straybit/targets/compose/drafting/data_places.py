@@ -16,11 +16,11 @@ from straybit.quoting import gate
 
 FORMAT = 1
 MAX_OTHER_FOLDERS = 3
-"""How many folders of a service are printed that neither survive, nor are known to be data."""
+"""How many folders of a service are printed that neither survive, nor are data."""
 
 
 class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
-    """A store, an SQLite file or a folder. A folder `is_data` if a row names one of its files."""
+    """A store, an SQLite file or a folder. A folder `is_data` unless all of it is disposable."""
 
     service: str
     kind: Literal["store", "sqlite", "folder"]
@@ -31,6 +31,7 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
     is_data: bool = True
     point: str = ""
     """Where the volume of a store is mounted, if it has one."""
+    why_disposable: str = ""
 
     @property
     def survives(self) -> bool:
@@ -52,7 +53,7 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
-    """Yield a line for each. Of the folders that may be caches, only the first few get one."""
+    """Yield a line for each. Of the folders without data, only the first few get one."""
     others = Counter[str]()
     for one in places:
         if one.survives:
@@ -62,7 +63,9 @@ def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
         else:
             others[one.service] += 1
             if others[one.service] <= MAX_OTHER_FOLDERS:
-                yield f"{one}, {one.place}. `down` and `up` lose that; it may be no data."
+                why = one.why_disposable
+                remark = f"it is disposable ({why})" if why else "it may be no data"
+                yield f"{one}, {one.place}. `down` and `up` lose that; {remark}."
     for service, count in others.items():
         if (more := count - MAX_OTHER_FOLDERS) > 0:
             yield f"{service} has {count_of(more, 'smaller folder')} like that."
@@ -73,6 +76,6 @@ def as_json(places: Sequence[DataPlace]) -> bytes:
     entries = []
     for one in gate.mask_data(list(places)):
         entry = msgspec.structs.asdict(one)
-        del entry["point"]
+        del entry["point"], entry["why_disposable"]
         entries.append(entry | {"place": one.place.name.lower(), "survives": one.survives})
     return msgspec.json.format(msgspec.json.encode({"format": FORMAT, "data": entries})) + b"\n"

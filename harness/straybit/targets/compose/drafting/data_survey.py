@@ -1,41 +1,48 @@
-"""Look for the stores, the SQLite files and the folders with files in a copy."""
+"""Look for the stores, the SQLite files and the folders with files in a copy.
+
+Files that no volume keeps are judged as in a test: their service gets a new container.
+"""
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from statistics import mode
 
+from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.own_data import Place
+from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.callers import CallerSettings
+from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.disks.data_folders import ROOT, folder_pattern
 from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.own_data.census import LAYER, Census
-from straybit.targets.compose.own_data.mentions import FileNames
+from straybit.targets.compose.own_data.conventions import Conventions
+from straybit.targets.compose.own_data.disposal import SAME_BYTES, Ruling
 from straybit.targets.compose.system.host import ComposeHost
 
 
-def with_data_places(
-    seen: SeenApplication, host: ComposeHost, texts: Iterable[str]
-) -> SeenApplication:
-    """`texts` are those in the rows of its stores. Raises BackendError."""
+def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks) -> SeenApplication:
+    """Add where the application keeps its data. Raises BackendError."""
     services = host.services
     names = sorted(services.names, key=lambda name: not services.known_store(name))
     results = host.own_data.take_censuses(names)
     censuses = {name: one for name, one in results.items() if isinstance(one, Census)}
-    databases = [(name, path) for name, one in censuses.items() for path in one.databases]
-    rows = [*texts, *host.own_data.read_texts_in(databases)]
     places: list[DataPlace] = []
+    survey = _FolderSurvey(host, disks, _callers_of(seen))
     for name, census in censuses.items():
         if services.known_store(name):
             places += _find_store(services, name, census)
         else:
             places += _find_databases(name, census)
-            places += _find_folders(services, name, census, rows)
+            places += survey.find_folders(name, census)
     places.sort(key=lambda one: (one.survives, not one.is_data, -one.size))
     gaps = [
         f"The files of {name} could not be listed: {reason}."
@@ -77,30 +84,72 @@ def _find_databases(name: str, census: Census) -> Iterator[DataPlace]:
         )
 
 
-def _find_folders(
-    services: ComposeServices, name: str, census: Census, rows: Sequence[str]
-) -> Iterator[DataPlace]:
-    by_folder = defaultdict(list)
-    if any(census.point_of(path) == LAYER for path in census.files):
-        added = read_layer(services.application.engine, services.id_of(name), skip=()).added
-    else:
-        added = ()
-    for path in census.files:
-        by_folder[census.point_of(path) or census.folder_of(path, added.__contains__)].append(path)
+def _callers_of(seen: SeenApplication) -> dict[str, CallerSettings]:
+    drafted = {
+        service: CallerSettings(get=tuple(one.pages), ports=tuple(one.ports))
+        for service, one in seen.callers.items()
+    }
+    return drafted | seen.description.callers
 
-    lasting = {path for path in census.files if census.place_of(path) is Place.MOUNT}
-    named = FileNames(lasting, ()).find_in(rows)
-    named |= FileNames(census.files.keys() - lasting, lasting).find_in(rows)
-    for folder, paths in by_folder.items():
-        place = census.place_of(paths[0])
-        # What a start has made, a new container makes again.
-        old = (path for path in paths if census.files[path].written < census.started)
-        yield DataPlace(
-            service=service_of(name),
-            kind="folder",
-            path=folder,
-            place=place,
-            files=len(paths),
-            size=sum(census.files[path].size for path in paths),
-            is_data=not named.isdisjoint(paths if place is Place.TMPFS else old),
+
+@dataclass
+class _FolderSurvey:
+    host: ComposeHost
+    disks: CopyDisks
+    callers: Mapping[str, CallerSettings]
+
+    def find_folders(self, name: str, census: Census) -> Iterator[DataPlace]:
+        """Yield each folder with its data, or with its disposable files if it has no data."""
+        services = self.host.services
+        added: Collection[str] = ()
+        if any(census.point_of(path) == LAYER for path in census.files):
+            added = read_layer(services.application.engine, services.id_of(name), skip=()).added
+        reasons = self._explain_disposable(name, census)
+
+        by_folder = defaultdict(list)
+        for path in census.files:
+            folder = census.point_of(path) or census.folder_of(path, added.__contains__)
+            by_folder[folder].append(path)
+        for folder, paths in by_folder.items():
+            data = [path for path in paths if not reasons[path]]
+            yield DataPlace(
+                service=service_of(name),
+                kind="folder",
+                path=folder,
+                place=census.place_of(paths[0]),
+                files=len(data or paths),
+                size=sum(census.files[path].size for path in data or paths),
+                is_data=bool(data),
+                why_disposable="" if data else mode(reasons[path] for path in paths),
+            )
+
+    def _explain_disposable(self, name: str, census: Census) -> dict[str, str]:
+        """Return why each file is disposable, or an empty string."""
+        conventions = Conventions(census.files)
+        reasons = {path: conventions.why_disposable(path) for path in census.files}
+        unkept = (path for path in census.files if census.place_of(path) is not Place.MOUNT)
+        if at_risk := [path for path in unkept if not reasons[path]]:
+            with suppress(BackendError):  # without evidence, they are data
+                rulings = self._judge_new_container(name, census)
+                for path in at_risk:
+                    reasons[path] = rulings.get(path, Ruling(disposable=SAME_BYTES)).disposable
+        return reasons
+
+    def _judge_new_container(self, name: str, census: Census) -> dict[str, Ruling]:
+        own_data, services = self.host.own_data, self.host.services
+        with own_data.open_reader(name) as reader:
+            census = reader.add_digests(census)
+        watch = own_data.watch_files(name, census, self.callers)
+        assert services.copy is not None
+        assert watch.before is not None
+
+        compose = ComposeCommands(
+            services, services.copy, guardian=self.disks.guardian, with_jobs=False
         )
+        self.disks.prepare_new_containers()
+        with compose.stopping([name]):
+            compose.remove(name)
+        compose.create([name])
+        compose.up([name])
+        watch.experiment.await_work()
+        return watch.judge(watch.before).rulings

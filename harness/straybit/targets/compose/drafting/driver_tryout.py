@@ -126,11 +126,6 @@ class DriverTryout:
         """See DrivenStore."""
         return {name: point for one in self._working for name, point in one.save_points().items()}
 
-    def read_texts(self) -> Iterator[str]:
-        """See DrivenData."""
-        for driven in self._working:
-            yield from driven.data.read_texts()
-
     def close(self) -> None:
         """Remove the data, and close the connections."""
         self._cleanup.close()

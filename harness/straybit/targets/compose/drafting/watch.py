@@ -255,9 +255,9 @@ class _Watch:
         if self._disks is None:
             return seen
         self._say("Looking for the application's data.")
-        seen = with_data_places(seen, self._host, self._drivers.read_texts())
         shown = self._tryout.shown | self._drivers.shown
-        return DiskSurvey(self._host, self._disks, ids=shown.values(), say=self._say).add_to(seen)
+        seen = DiskSurvey(self._host, self._disks, ids=shown.values(), say=self._say).add_to(seen)
+        return with_data_places(seen, self._host, self._disks)  # this replaces containers
 
     def _announce_writes(self) -> None:
         by_store = defaultdict(list)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cached_property, partial
 
@@ -13,15 +13,13 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.workload.connections.store import DataWatch
 from straybit.stores.own_data.sqlite import read_texts
 from straybit.targets.compose.attach.trial_links import ComposeLinks
-from straybit.targets.compose.callers.watch import CallerWatch
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.evidence.recent_logs import lines_since
+from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.own_data.databases import DatabaseWatch, SqliteFile
 from straybit.targets.compose.own_data.fates import FileHistory
 from straybit.targets.compose.own_data.files import FileWatch
-from straybit.targets.compose.own_data.mentions import FileNames
 from straybit.targets.compose.own_data.reader import (
     FileReader,
     list_storages,
@@ -36,22 +34,19 @@ MAX_READERS_AT_ONCE = 4
 
 
 class ApplicationData:
-    """Also the `References` of its files. `stores` may still be filled."""
+    """Watches the files and the SQLite of an application. `stores` may still be filled."""
 
     def __init__(
         self,
         services: ComposeServices,
         links: ComposeLinks,
-        callers: CallerWatch,
         stores: Sequence[DrivenStore],
     ) -> None:
         self._services = services
         self._links = links
-        self._callers = callers
         self._stores = stores
         self._histories: dict[str, FileHistory] = defaultdict(FileHistory)
         self._databases: dict[tuple[str, str], SqliteFile] = {}
-        self._named_at_first: dict[str, set[str]] = {}
         self._spared: Mapping[str, Sequence[str]] = {}
 
     @cached_property
@@ -86,7 +81,8 @@ class ApplicationData:
                 details = services.inspect(name)
                 storages = list_storages(services, details, without=without)
                 with reading_files(services, name, details, self._image) as reader:
-                    results[name] = reader.take_census(storages, exempt, with_digests=with_digests)
+                    census = reader.take_census(storages, exempt)
+                    results[name] = reader.add_digests(census) if with_digests else census
             except BackendError as error:
                 results[name] = str(error)
 
@@ -120,75 +116,51 @@ class ApplicationData:
             for file in self._databases_in(name, census):
                 with suppress(OSError, BackendError):  # each trial reports that
                     file.read_at_rest()
-        self._learn_names(censuses)
         for store in self._stores:
             if store.data.has_tables:
                 traffic = StoreTraffic(self._services, self._links, store)
                 store.data.new_witness = partial(StoreWitness, traffic)
 
     def watch(self) -> list[DataWatch]:
-        """Read all before a trial."""
-        services = self._services
+        """Read all before a trial. The files come last, since their watch may restart a service."""
         if not (names := self._names):
             return []
-        watches: list[DataWatch] = []
+        callers = self._services.description.callers
+        databases: list[DataWatch] = []
+        files = []
         for name, census in self.take_censuses(names, with_digests=True).items():
-            resting = None
             if isinstance(census, Census):
-                resting = self._histories[name].add(census)
-                watches += [DatabaseWatch(one, census) for one in self._databases_in(name, census)]
-            watches.append(
-                FileWatch(
-                    store=name,
-                    services=services,
-                    resting=resting,
-                    why_unread=census if isinstance(census, str) else "",
-                    open_reader=partial(reading_files, services, name, image=self._image),
-                    references=self,
-                    take_census=partial(self._take_census_again, name),
-                )
-            )
-        return watches
+                databases += [
+                    DatabaseWatch(one, census) for one in self._databases_in(name, census)
+                ]
+            files.append(self.watch_files(name, census, callers))
+        return [*databases, *files]
+
+    def watch_files(
+        self, name: str, census: Census | str, callers: Mapping[str, CallerSettings]
+    ) -> FileWatch:
+        """Return the watch of one container's files. `callers` tell when that works."""
+        return FileWatch(
+            store=name,
+            services=self._services,
+            before=self._histories[name].add(census) if isinstance(census, Census) else None,
+            why_unread=census if isinstance(census, str) else "",
+            callers=callers,
+            open_reader=partial(self.open_reader, name),
+            read_rows=self._read_rows,
+            take_census=partial(self._take_census_again, name),
+        )
 
     def _take_census_again(self, name: str) -> Census | str:
         """It has the volumes that are shared with others, too."""
         return self.take_censuses([name])[name]
 
-    # -- who names a file --------------------------------------------------------------------------
-
-    def _learn_names(self, censuses: Mapping[str, Census]) -> None:
-        at_risk = {name: census.list_old_without_volume() for name, census in censuses.items()}
-        if any(at_risk.values()):
-            rows = list(self.read_rows())
-            for name, paths in at_risk.items():
-                self._named_at_first[name] = FileNames(paths, censuses[name].files).find_in(rows)
-
-    def named_at_first(self, name: str) -> Collection[str]:
-        """See `References`."""
-        return self._named_at_first.get(name, ())
-
-    def read_rows(self) -> Iterator[str]:
-        """See `References`."""
+    def _read_rows(self) -> Iterator[str]:
+        """Yield the texts in a sample of all tables."""
+        services = self._services
         for store in self._stores:
             yield from store.data.read_texts()
-        yield from self.read_texts_in(self._databases)
-
-    def read_texts_in(self, databases: Iterable[tuple[str, str]]) -> Iterator[str]:
-        """Yield those in some SQLite files, each with its container."""
-        services = self._services
-        for name, path in databases:
+        for name, path in self._databases:
             with suppress(OSError, BackendError):
                 engine = services.application.engine
                 yield from read_texts(read_sqlite(engine, services.inspect(name), path))
-
-    def read_links(self) -> dict[str, Callable[[], None]]:
-        """See `References`."""
-        return self._callers.read_addresses()
-
-    def misses(self, name: str, folders: Collection[str], since: float) -> Collection[str]:
-        """See `References`. A page may also fail for lack of a store, so this asks for more."""
-        if not (answers := self._callers.find_changed_answers(name)):
-            return ()
-        log = "\n".join(lines_since(self._services, name, since))
-        named = [folder for folder in folders if f"{folder}/" in log]
-        return named or (folders if any(answer.is_not_found for answer in answers) else ())

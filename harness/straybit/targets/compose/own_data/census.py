@@ -4,22 +4,26 @@ from __future__ import annotations
 
 import re
 import zlib
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import islice
 from posixpath import basename, dirname
 
 from straybit.chaos.history.own_data import Place
+from straybit.targets.compose.own_data.conventions import Conventions
 from straybit_faults.disk.census_protocol import FileStatus
 
 LAYER = ""
 """Stands for the mount point of the container's own files."""
 MAX_HASHED_FILES = 2_000
 MAX_HASHED_BYTES = 100 * 10**6
+MAX_HASHED_BYTES_AT_RISK = 500 * 10**6
+"""Of the files that no volume keeps. Their bytes show whether a new container makes them again."""
 
 _BESIDE_DATABASE = ("", "-wal", "-shm", "-journal")
-_GENERATED_NAME = re.compile(r"[^/]{1,2}|[\d_-]+|[\da-f-]{8,}")
-"""That of a folder for a date, an id, or the start of a hash."""
+_GENERATED_NAME = re.compile(r"[^/]{1,2}|[\d_-]+|[\da-f-]{8,}|[\dA-Z]{26}")
+"""The name of a folder for a date, an id, a ULID, or the start of a hash."""
 
 
 @dataclass(frozen=True)
@@ -38,6 +42,7 @@ class Census:
     all_files: Mapping[str, FileStatus]
     databases: Collection[str] = ()
     digests: Mapping[str, str | None] = field(default_factory=dict)
+    exempt: Sequence[str] = ()
     started: int = 0
     is_complete: bool = True
     _points: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
@@ -61,10 +66,40 @@ class Census:
         """Return the kind of its storage."""
         return self.storages[self.point_of(path)].place
 
-    def list_old_without_volume(self) -> list[str]:
-        """Return the files from before its start that a new container would not have."""
-        old = (path for path, status in self.files.items() if status.written < self.started)
-        return [path for path in old if self.place_of(path) is not Place.MOUNT]
+    def has_size(self, path: str, size: int) -> bool:
+        """Return whether it has a file of this path and size."""
+        return path in self.files and self.files[path].size == size
+
+    def collection_of(self, path: str) -> str:
+        """Return the folder of a file, or the one above the first folder with a generated name."""
+        collection = point = self.point_of(path)
+        for name in path.removeprefix(point).split("/")[1:-1]:
+            if _GENERATED_NAME.fullmatch(name):
+                break
+            collection += f"/{name}"
+        return collection
+
+    def collections_around(self, paths: Iterable[str]) -> set[str]:
+        """Return the collections of some files, and the folders above those in the same storage."""
+        one_of_each_folder = {dirname(path): path for path in paths}.values()
+        return {folder for path in one_of_each_folder for folder in self._folders_up_from(path)}
+
+    def _folders_up_from(self, path: str) -> Iterator[str]:
+        folder, point = self.collection_of(path), self.point_of(path)
+        yield folder
+        while folder != point:
+            folder = folder.rpartition("/")[0]
+            yield folder
+
+    @cached_property
+    def collections(self) -> set[str]:
+        """The collections that have any file."""
+        return self.collections_around(self.files)
+
+    def find_weeded(self, later: Census) -> set[str]:
+        """Return the collections that have lost some files by a later census, and have others."""
+        gone = self.files.keys() - later.files.keys()
+        return set(map(self.collection_of, gone)) & later.collections
 
     def size_of_database(self, path: str) -> int:
         """Return its bytes, with those of its log."""
@@ -89,14 +124,18 @@ class Census:
         return folder
 
 
-def choose_sample(files: Mapping[str, FileStatus]) -> list[str]:
-    """Return the files whose bytes are compared. The choice is spread over all folders."""
-    chosen: list[str] = []
-    left = MAX_HASHED_BYTES
-    for path in sorted(files, key=lambda path: zlib.crc32(path.encode())):
-        if len(chosen) == MAX_HASHED_FILES:
-            break
+def choose_hashed(census: Census) -> set[str]:
+    """Return the files whose bytes are compared: a sample of all, and those that are at risk."""
+    files, conventions = census.files, Conventions(census.files)
+    unkept = (path for path in files if census.place_of(path) is not Place.MOUNT)
+    at_risk = [path for path in unkept if not conventions.why_disposable(path)]
+    spread = sorted(files, key=lambda path: zlib.crc32(path.encode()))
+    sample = islice(_fitting(spread, files, MAX_HASHED_BYTES), MAX_HASHED_FILES)
+    return {*sample, *_fitting(at_risk, files, MAX_HASHED_BYTES_AT_RISK)}
+
+
+def _fitting(paths: Iterable[str], files: Mapping[str, FileStatus], left: int) -> Iterator[str]:
+    for path in paths:
         if files[path].size <= left:
             left -= files[path].size
-            chosen.append(path)
-    return chosen
+            yield path

@@ -5,38 +5,36 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
+from functools import cache, partial
 from posixpath import dirname
-from typing import Protocol
+from typing import NamedTuple
 
 from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.history.own_data import FileCheck, FileFate, OwnDataCheck, Place
+from straybit.targets.compose.callers.ports import POLL_S
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.callers import CallerSettings
+from straybit.targets.compose.description.own_data import OwnDataSettings
 from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.own_data.census import LAYER, Census
-from straybit.targets.compose.own_data.fates import Aftermath, RestingFiles
+from straybit.targets.compose.own_data.disposal import (
+    NOT_MADE_AGAIN,
+    Disposal,
+    Question,
+    RestartTrace,
+    Ruling,
+    group_by_folder,
+)
+from straybit.targets.compose.own_data.fates import Aftermath, FilesBefore
 from straybit.targets.compose.own_data.mentions import FileNames
 from straybit.targets.compose.own_data.reader import MAX_FILES, FileReader, list_storages
+from straybit.targets.compose.own_data.restart import SETTLE_S, RestartExperiment
 
-MAX_REQUESTS = 20
-"""For the files that pages name."""
-
-
-class References(Protocol):
-    """Where the application may name a file. What cannot be read names none."""
-
-    def read_rows(self) -> Iterable[str]:
-        """Return the texts in a sample of all tables."""
-
-    def named_at_first(self, name: str) -> Collection[str]:
-        """Return the old files in no lasting volume that rows named before the first trial."""
-
-    def read_links(self) -> Mapping[str, Callable[[], None]]:
-        """Return the addresses in the pages that are checked, each with what requests it."""
-
-    def misses(self, name: str, folders: Collection[str], since: float) -> Collection[str]:
-        """Return the folders for lack of which a container's pages have failed since a time."""
+MAX_REBUILD_S = 60.0
+"""How long straybit waits for a new container that keeps making lost files again."""
 
 
 def find_discarded(services: ComposeServices, census: Census, now: ContainerDetails) -> set[str]:
@@ -45,31 +43,54 @@ def find_discarded(services: ComposeServices, census: Census, now: ContainerDeta
     return {point for point, storage in census.storages.items() if storages.get(point) != storage}
 
 
+class Judgement(NamedTuple):
+    """The fate and the ruling of each lost file, and the folders that the image lacks."""
+
+    fates: dict[str, FileFate]
+    rulings: dict[str, Ruling]
+    new_folders: set[str]
+
+
 @dataclass(kw_only=True, eq=False)
 class FileWatch:
-    """See `DataWatch`. Without `resting`, the files could not be listed, for `why_unread`."""
+    """See `DataWatch`. Without `before`, the files could not be listed, for `why_unread`."""
 
     store: str
     services: ComposeServices
-    resting: RestingFiles | None
+    before: FilesBefore | None
     why_unread: str = ""
-    open_reader: Callable[[ContainerDetails], AbstractContextManager[FileReader]]
-    references: References
+    callers: Mapping[str, CallerSettings]
+    open_reader: Callable[[], AbstractContextManager[FileReader]]
+    read_rows: Callable[[], Iterable[str]]
     take_census: Callable[[], Census | str]
     _began: float = field(init=False)
 
     def __post_init__(self) -> None:
         self._began = self.services.clock.unix_now()
 
+    @property
+    def _settings(self) -> OwnDataSettings:
+        return self.services.description.own_data.get(service_of(self.store), OwnDataSettings())
+
+    @property
+    def experiment(self) -> RestartExperiment:
+        """The restart that shows what its container needs."""
+        return RestartExperiment(
+            services=self.services,
+            name=self.store,
+            callers=self.callers,
+            open_reader=self.open_reader,
+        )
+
     def keep_resting(self) -> None:
         """See `DataWatch`."""
-        if self.resting is None:
+        if self.before is None:
             return
         now = self.take_census()
         if isinstance(now, Census):
-            self.resting = self.resting.until_disaster(now)
+            self.before = self.before.until_disaster(now)
         else:
-            self.resting, self.why_unread = None, now
+            self.before, self.why_unread = None, now
 
     def inspect_empty(self) -> int:
         """See `DataWatch`. Only a store is started before its restore."""
@@ -79,98 +100,124 @@ class FileWatch:
         """See `DataWatch`."""
         files = FileCheck(why_unread=self.why_unread)
         omissions: tuple[str, ...] = ()
-        if (resting := self.resting) is not None:
-            if not resting.census.is_complete:
+        if (before := self.before) is not None:
+            if not before.census.is_complete:
                 omissions = (f"it lists up to {MAX_FILES:,}, and none whose name is not UTF-8",)
             try:
-                files = self._compare(resting)
+                files = self._compare(before)
             except BackendError as error:
                 files = FileCheck(why_unread=str(error))
-        service = service_of(self.store)
-        if exempt := self.services.description.own_data[service].exempt:
+        if exempt := self._settings.exempt:
             omissions += (f"`exempt` leaves out {', '.join(exempt)}",)
         return OwnDataCheck(
-            store=self.store, item="file", service=service, files=files, omissions=omissions
+            store=self.store,
+            item="file",
+            service=service_of(self.store),
+            files=files,
+            omissions=omissions,
         )
 
-    def _compare(self, resting: RestingFiles) -> FileCheck:
-        census, services = resting.census, self.services
-        details = services.inspect(self.store)
-        hashed = [path for path in resting.paths if census.digests.get(path)]
-        with self.open_reader(details) as reader:
-            after = Aftermath(
-                digests=reader.hash(hashed),
-                files=reader.inspect([*resting.paths, *resting.recent]),
-                discarded=find_discarded(services, census, details),
-                began=int(self._began * 1e9),
-                started=int(details.state.started_unix * 1e9),
-            )
-            fates = resting.find_fates(after)
-            named = self._find_named(resting, fates, reader, after.discarded)
-            in_layer = [path for path in fates if census.point_of(path) == LAYER]
-            folders = reader.inspect(_folders_above(in_layer))
-        new = {folder for folder, status in folders.items() if status is None}
-        if folders:
-            new.update(read_layer(services.application.engine, details.id, skip=()).added)
-
-        evidence = resting.prove_alone(fates, after) | named
-        evidence = self._find_missed(census, fates, new) | evidence
+    def _compare(self, before: FilesBefore) -> FileCheck:
+        census = before.census
+        fates, rulings, new_folders = self.judge(before)
         used = set(map(census.point_of, census.all_files))
         lasting = [point for point, one in census.storages.items() if one.place is Place.MOUNT]
         return FileCheck(
-            at_rest=len(resting.paths),
-            in_mounts=sum(census.place_of(path) is Place.MOUNT for path in resting.paths),
-            hashed=len(hashed),
-            folders=resting.group(fates, evidence, new.__contains__),
+            at_rest=len(before.resting),
+            in_mounts=sum(census.place_of(path) is Place.MOUNT for path in before.resting),
+            hashed=sum(bool(census.digests.get(path)) for path in before.resting),
+            folders=group_by_folder(census, fates, rulings, new_folders.__contains__),
             unused_points=tuple(point for point in lasting if point not in used),
         )
 
-    def _find_named(
-        self,
-        resting: RestingFiles,
-        fates: Mapping[str, FileFate],
-        reader: FileReader,
-        discarded: Collection[str],
-    ) -> dict[str, str]:
-        """The rows and pages are read now, since the application may have deleted both.
+    def judge(self, before: FilesBefore) -> Judgement:
+        """Decide what has become of these files. Raises BackendError."""
+        census = before.census
+        with self.open_reader() as reader:
+            disposal, fates = self._look_until_settled(before, reader)
+            answers = {path: disposal.rule(path, fate, None) for path, fate in fates.items()}
+            questions = {path: one for path, one in answers.items() if isinstance(one, Question)}
+            now = disposal.list_now() if questions else census
+            in_layer = [path for path in fates if census.point_of(path) == LAYER]
+            new_folders = self._find_new_folders(in_layer, reader)
+        named = self._find_named(before, disposal.after)
 
-        Where a new container has lost the files, it may have lost their rows, too.
-        """
-        lost = _lost_among(fates)
-        if resting.is_restored:
-            lost += [path for path, fate in fates.items() if fate is FileFate.CORRUPT]
-        if not lost:
-            return {}
-        point_of = resting.census.point_of
-        names = FileNames(lost, [*resting.census.files, *resting.recent])
-        by_rows = names.find_in(self.references.read_rows())
-        earlier = self.references.named_at_first(self.store)
-        by_rows.update(one for one in lost if one in earlier and point_of(one) in discarded)
-        by_pages = self._find_in_pages(names, reader)
-        evidence = dict.fromkeys(by_pages, "which a page names")
-        return evidence | dict.fromkeys(by_rows, "which a row names")
+        if questions:
+            trace = self._restart(now, questions.values(), disposal.after)
+            answers |= {path: disposal.rule(path, fates[path], trace) for path in questions}
+        rulings = {path: one for path, one in answers.items() if isinstance(one, Ruling)}
+        fates |= dict.fromkeys(named, FileFate.MISSING)
+        rulings |= dict.fromkeys(named, Ruling(evidence="which a row names"))
+        return Judgement(fates, rulings, new_folders)
 
-    def _find_in_pages(self, names: FileNames, reader: FileReader) -> list[str]:
-        """A request may make a file again, such as a thumbnail."""
-        links = self.references.read_links()
-        addresses = [address for address in links if names.find_in([address])][:MAX_REQUESTS]
-        for address in addresses:
-            links[address]()
-        statuses = reader.inspect(names.find_in(addresses))
-        return [path for path, status in statuses.items() if status is None or not status.size]
+    def _look_until_settled(
+        self, before: FilesBefore, reader: FileReader
+    ) -> tuple[Disposal, dict[str, FileFate]]:
+        """A new container may still be making its files when it begins to answer."""
+        deadline = LIVE.now() + MAX_REBUILD_S
+        while True:
+            disposal = self._look(before, reader)
+            after = disposal.after
+            fates = dict(before.find_fates(after))
+            lacking = [
+                path
+                for path, fate in fates.items()
+                if after.files[path] is None and before.was_discarded(path, after)
+                if disposal.rule(path, fate, None) == NOT_MADE_AGAIN
+            ]
+            if not lacking or LIVE.now() > deadline:
+                return disposal, fates
+            if not LIVE.wait_until(partial(_has_any, reader, lacking), SETTLE_S, every_s=POLL_S):
+                return disposal, fates
 
-    def _find_missed(
-        self, census: Census, fates: Mapping[str, FileFate], new: Collection[str]
-    ) -> dict[str, str]:
-        folders = {path: census.folder_of(path, new.__contains__) for path in _lost_among(fates)}
-        since = self.services.clock.from_unix(self._began)
-        missed = self.references.misses(self.store, set(folders.values()), since) if folders else ()
-        reason = "and a page that had worked no longer does"
-        return {path: reason for path, folder in folders.items() if folder in missed}
+    def _look(self, before: FilesBefore, reader: FileReader) -> Disposal:
+        census, services = before.census, self.services
+        details = services.inspect(self.store)
+        files = reader.inspect([*census.files, *before.recent])
+        same_size = (path for path, now in files.items() if now and census.has_size(path, now.size))
+        since = services.clock.from_unix(self._began)
+        outages = services.last_outages.values()
+        after = Aftermath(
+            files=files,
+            digests=reader.hash(list(filter(census.digests.get, same_size))),
+            discarded=find_discarded(services, census, details),
+            began=int(self._began * 1e9),
+            started=int(details.state.started_unix * 1e9),
+            had_crash=any(one.was_killed and one.began >= since for one in outages),
+        )
+        return Disposal(
+            before=before,
+            after=after,
+            list_now=cache(partial(reader.take_census, census.storages, census.exempt)),
+            must_keep=self._settings.must_keep,
+        )
+
+    def _restart(
+        self, now: Census, questions: Iterable[Question], after: Aftermath
+    ) -> RestartTrace:
+        """A container that the trial has left running has not deleted anything at a start."""
+        if after.started < after.began:
+            return RestartTrace()
+        return self.experiment.run(now, {path for one in questions for path in one.watched})
+
+    def _find_new_folders(self, paths: Collection[str], reader: FileReader) -> set[str]:
+        if not paths:
+            return set()
+        services = self.services
+        layer = read_layer(services.application.engine, services.id_of(self.store), skip=())
+        folders = reader.inspect(_folders_above(paths))
+        return {folder for folder, status in folders.items() if status is None}.union(layer.added)
+
+    def _find_named(self, before: FilesBefore, after: Aftermath) -> set[str]:
+        """Return the recent files that a restore lacks, although it has their rows."""
+        if missing := [path for path in before.recent if after.files[path] is None]:
+            names = FileNames(missing, [*before.census.files, *before.recent])
+            return names.find_in(self.read_rows())
+        return set()
 
 
-def _lost_among(fates: Mapping[str, FileFate]) -> list[str]:
-    return [path for path, fate in fates.items() if fate in (FileFate.MISSING, FileFate.EMPTIED)]
+def _has_any(reader: FileReader, paths: Collection[str]) -> bool:
+    return any(reader.inspect(paths).values())
 
 
 def _folders_above(paths: Iterable[str]) -> set[str]:

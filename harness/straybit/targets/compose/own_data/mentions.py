@@ -1,4 +1,4 @@
-"""Find the files that a row or a page names. This module does no I/O."""
+"""Find the files that a row names, which a restore of that row owes. This module does no I/O."""
 
 from __future__ import annotations
 

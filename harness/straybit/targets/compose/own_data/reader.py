@@ -19,9 +19,9 @@ from straybit.chaos.history.own_data import Place
 from straybit.engine.state.readers.sqlite_image import UnsettledError, read_image
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks.agent import AgentProcess, agent_labels
-from straybit.targets.compose.own_data.census import LAYER, Census, Storage, choose_sample
+from straybit.targets.compose.own_data.census import LAYER, Census, Storage, choose_hashed
 from straybit_faults.disk import census_protocol as protocol
-from straybit_faults.disk.census_protocol import FileList, FileStatus, FileTraits
+from straybit_faults.disk.census_protocol import FileList, FileStatus, FileTimes, FileTraits
 
 MAX_FILES = 1_000_000
 MAX_DATABASES = 20
@@ -37,23 +37,23 @@ class FileReader:
         self._agent = agent
         self._details = details
 
-    def take_census(
-        self, storages: Mapping[str, Storage], exempt: Sequence[str], *, with_digests: bool
-    ) -> Census:
+    def take_census(self, storages: Mapping[str, Storage], exempt: Sequence[str]) -> Census:
         """List its files in these storages."""
         points = tuple(point for point in storages if point != LAYER)
         request = protocol.ListFiles(points, self._details.created_unix, tuple(exempt), MAX_FILES)
         listed = self._agent.ask(request, FileList)
-        census = Census(
+        return Census(
             storages=storages,
             all_files=listed.files,
             databases=sorted(listed.databases)[:MAX_DATABASES],
+            exempt=exempt,
             started=int(self._details.state.started_unix * 1e9),
             is_complete=listed.is_complete,
         )
-        if not with_digests:
-            return census
-        return replace(census, digests=self.hash(choose_sample(census.files)))
+
+    def add_digests(self, census: Census) -> Census:
+        """Return a census with the digests of some of its files."""
+        return replace(census, digests=self.hash(choose_hashed(census)))
 
     def inspect(self, paths: Collection[str]) -> dict[str, FileStatus | None]:
         """Return None for those that are missing."""
@@ -64,6 +64,17 @@ class FileReader:
         """Leave out those that cannot be read."""
         traits = self._agent.ask(protocol.ExamineFiles(list(paths), text), list[FileTraits | None])
         return {path: one for path, one in zip(paths, traits, strict=True) if one is not None}
+
+    def mark_unread(self, paths: Collection[str]) -> dict[str, FileTimes]:
+        """Make the next read of some files show, and return the times that they had.
+
+        Leave out those whose file system records no reads.
+        """
+        return self._agent.ask(protocol.MarkUnread(list(paths)), dict[str, FileTimes])
+
+    def list_times(self, folders: Collection[str]) -> dict[str, FileTimes]:
+        """Return the times of all that is directly in some folders."""
+        return self._agent.ask(protocol.ListTimes(list(folders)), dict[str, FileTimes])
 
     def hash(self, paths: Collection[str]) -> dict[str, str | None]:
         """Return None for those that cannot be read."""

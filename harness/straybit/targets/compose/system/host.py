@@ -74,7 +74,7 @@ class ComposeHost(TargetHost):
         )
         self.driven: list[DrivenStore] = []
         """The `stores` of x-straybit."""
-        self.own_data = ApplicationData(services, self.links, self.callers, self.driven)
+        self.own_data = ApplicationData(services, self.links, self.driven)
         self.edits = AdvisedEdits(services.application)
         self.writes = ApplicationWrites(
             services, IdTracker(services, self.links, self.own_data, self.driven), self.edits

@@ -12,11 +12,11 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import ApplicationChange
+from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.disks.data_folders import DataFolder
 from straybit.targets.compose.maintenance.advice import diagnose
 from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.left_behind import find_in_own_layer, find_left_behind
-from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
 from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
@@ -31,7 +31,9 @@ class WholeDownAndUp(ApplicationChange):
         self._host = system.backend
         self._services = system.backend.services
         self._explaining = partial(explaining, fault)
-        self._compose = ComposeCommands(system, self._copy, with_jobs=True)
+        self._compose = ComposeCommands(
+            system.backend.services, self._copy, guardian=system.disks.guardian, with_jobs=True
+        )
         self.nodes = self._host.tested_nodes()
         self._holders: dict[str, ContainerDetails] = {}
         self._in_layers: dict[str, list[DataFolder]] = {}

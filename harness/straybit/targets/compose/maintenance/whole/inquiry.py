@@ -20,11 +20,11 @@ from straybit.chaos.history.records import Diagnosis, TrialHistory
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.compose.callers.requests import SETTLE_S
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.disks.volumes import mounts_of, point_around, volumes_in
 from straybit.targets.compose.evidence.recent_logs import lines_since
-from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
 from straybit_faults.disk.protocol import VOLUMES, FindPaths
@@ -110,7 +110,12 @@ class Inquiry:
             *(named or filter(is_named_for_process, in_layer)),
         ]
 
-        compose = ComposeCommands(self._system, self._copy, with_jobs=False)
+        compose = ComposeCommands(
+            self._system.backend.services,
+            self._copy,
+            guardian=self._system.disks.guardian,
+            with_jobs=False,
+        )
         with compose.stopping(services.replicas_of(service)):
             compose.relabel([service])
             compose.create([service])

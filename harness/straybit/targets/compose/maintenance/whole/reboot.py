@@ -12,6 +12,7 @@ from straybit.chaos.gaps import PRIVATE_DISKS, Defect, Gap
 from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import Machine
 from straybit.targets.announce import announce
+from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import halt, stop_gracefully
 from straybit.targets.compose.disks.volumes import mounts_of, volumes_in
@@ -22,7 +23,6 @@ from straybit.targets.compose.evidence.policy_advice import (
 )
 from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.order import StartOrder
-from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
 from straybit.targets.compose.system.node_disks import ContainerDisks, explaining
 from straybit.targets.compose.system.system import ComposeSystem
@@ -143,7 +143,12 @@ class CopyMachine(Machine):
             host.defects.append(defect)
 
     def _start_with_compose(self) -> None:
-        compose = ComposeCommands(self._system, self._copy, with_jobs=True)
+        compose = ComposeCommands(
+            self._system.backend.services,
+            self._copy,
+            guardian=self._system.disks.guardian,
+            with_jobs=True,
+        )
         compose.create()
         self._error = compose.up()
 

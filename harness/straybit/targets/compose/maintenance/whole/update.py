@@ -15,11 +15,11 @@ from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import ApplicationChange
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.callers.ports import listening_ports
+from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.copying.gate import start_gate_agent
 from straybit.targets.compose.copying.model import fixed_addresses
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.maintenance.forced_stops import Stop
-from straybit.targets.compose.maintenance.whole.compose_commands import ComposeCommands
 from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.flip import FlipIdError
@@ -40,7 +40,9 @@ class ServiceUpdate(ApplicationChange):
         self._host = host = system.backend
         self._services = host.services
         self._explaining = partial(explaining, fault)
-        self._compose = ComposeCommands(system, self._copy, with_jobs=False)
+        self._compose = ComposeCommands(
+            system.backend.services, self._copy, guardian=system.disks.guardian, with_jobs=False
+        )
         if not isinstance(service, str) or service != service_of(service):
             raise FlipIdError(f"{fault} takes the name of one service, with all its replicas")
         self._service = service

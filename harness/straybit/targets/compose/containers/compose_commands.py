@@ -12,13 +12,13 @@ import msgspec
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import KILL_TIMEOUT_S, service_of
 from straybit.backends.containers.engine import EngineError
-from straybit.backends.containers.guardian import ComposeCall
+from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guardian
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.containers.programs import JOB_S
 from straybit.targets.compose.containers.replacement_watch import EVENT_POLL_S, EVENT_TIMEOUT_S
-from straybit.targets.compose.system.system import ComposeSystem
+from straybit.targets.compose.containers.services import ComposeServices
 from straybit.waiting import waiting_for
 
 UP_TIMEOUT_S = 300.0
@@ -33,9 +33,16 @@ class ComposeCommands:
     Methods raise BackendError.
     """
 
-    def __init__(self, system: ComposeSystem, copy: ApplicationCopy, *, with_jobs: bool) -> None:
-        self._services = system.backend.services
-        self._guardian = system.disks.guardian
+    def __init__(
+        self,
+        services: ComposeServices,
+        copy: ApplicationCopy,
+        *,
+        guardian: Guardian,
+        with_jobs: bool,
+    ) -> None:
+        self._services = services
+        self._guardian = guardian
         self._copy = copy
         self._with_jobs = with_jobs
         self._command = copy.compose_whole if with_jobs else copy.compose
@@ -69,6 +76,12 @@ class ComposeCommands:
         """Stop and remove all containers."""
         with waiting_for("`docker compose down`"):
             self._guardian.do(self._copy.compose_whole("down", "--remove-orphans"))
+
+    def remove(self, name: str) -> None:
+        """Stop and remove one container, as `down` would."""
+        services = self._services
+        services.stop_together([name], is_patient=True)
+        self._guardian.do(DockerCall(("rm", services.id_of(name))))
 
     def create(self, names: Collection[str] = ()) -> None:
         """Do all of `up` but the starts, and verify that no container has the user's files."""
