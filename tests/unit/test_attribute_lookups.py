@@ -28,6 +28,7 @@ FOREIGN = {
     "straybit.chaos.storm.value": "a user's wrong argument, to word the error",
     "straybit.chaos.users_clients": "a user's client",
     "straybit.chaos.workload.s3_clients": "boto3",
+    "straybit.pytest_plugin.guarding": "pytest, and a user's fixtures",
     "straybit.pytest_plugin.with_writes": "a user's modules and plugins",
     "straybit.chaos.workload.connections.broker_client": "a user's client",
     "straybit.chaos.workload.connections.client": "a user's client",

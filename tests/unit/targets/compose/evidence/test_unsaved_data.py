@@ -33,7 +33,7 @@ STORES = {store.group: store for store in known_stores()}
 def test_the_paths_hold_all_that_was_written_and_no_mount(files, mounts, expected):
     """Putting back a volume or the code would overwrite newer files."""
     parents = {str(parent) for file in files for parent in PurePosixPath(file).parents}
-    layer = Layer(files, added={*files, *parents} - IN_IMAGE)
+    layer = Layer(files, added={*files, *parents} - IN_IMAGE, deleted=())
     chosen = choose_paths(layer, mounts=mounts, code_folder="/app", is_folder=parents.__contains__)
     assert chosen == expected
 
