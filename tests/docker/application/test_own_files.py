@@ -1,7 +1,6 @@
 """The files and the SQLite of an application, each with a planted loss."""
 
 import json
-import re
 
 import pytest
 from following_advice import run_steps
@@ -237,14 +236,14 @@ def test_uploads_that_are_lost_with_their_rows_are_named(start, project):
     services = gallery(file="/app/data/photos.db", uploads="/srv/uploads")
     project.write(services, volumes={"data": {}})
     upload_in_original(project)
-    message = failure_of(start(services, DESCRIPTION, volumes=["data"]), DownAndUp())
+    cluster = start(services, DESCRIPTION, volumes=["data"])
+    message = failure_of(cluster, DownAndUp())
     assert "web keeps data in /srv/uploads, which is in no volume" in message
 
+    unsaved = cluster._site.system.backend.find_unsaved(has_failed=True)
     mended = gallery(file="/app/data/photos.db", mounts=["photos:/app/data"])
     project.write(mended, volumes={"data": {}, "photos": {}})
-    (advice,) = re.findall(r"Before the next `up`, run (.*)", message)
-    for command in [*re.findall("`docker compose (.*?)`", advice), "up --detach"]:
-        project.run(f"{original_of(project)} {command}")
+    run_steps(project, "\n".join(describe_steps(unsaved)))
     select = "print(*sqlite3.connect('/app/data/photos.db').execute('select path from photos'))"
     rows = project.run(f'{original_of(project)} exec -T web python -c "import sqlite3; {select}"')
     assert rows.count("photo-") == 1
@@ -263,7 +262,7 @@ def test_init_lists_the_data_and_an_empty_application_is_not_intact(project):
     upload_in_original(project)
     project.run("docker compose restart --timeout=0")
     output = project.run("straybit init --file compose.yaml --data-json data.json used")
-    assert 'volumes: ["web-srv-uploads:/srv/uploads"]' in output
+    assert 'volumes: ["web-app-data:/app/data", "web-srv-uploads:/srv/uploads"]' in output
     places = json.loads((project.folder / "data.json").read_text())["data"]
     uploads = {"service": "web", "kind": "folder", "path": "/srv/uploads", "place": "layer"}
     assert {**uploads, "files": 1, "size": 13, "is_data": True, "survives": False} in places
