@@ -8,7 +8,7 @@ from straybit.chaos.trial.acceptance import history_behind, risks_behind
 from straybit.report.console.accounts import account_for_trial
 from straybit.report.console.failure import explain_error
 from straybit.report.console.table import row_of
-from straybit.report.suite.lanes import WriteCounts
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.story import ReportedTest
 from straybit.targets.compose.evidence.remedies import explain_history
 
@@ -43,7 +43,7 @@ class Failure:
         data = (record_data(trial.history, zero=0),)
         accounts = (account_for_trial(trial.record, trial.history, None),)
         self.row = row_of(ReportedTest(test="a", accounts=accounts, data=data), "failed")
-        self.totals = str(WriteCounts.of(data))
+        self.totals = str(DataAmounts.of(data))
 
     def advice(self, processes=PROCESSES):
         history, risks = history_behind(self.error), risks_behind(self.error)

@@ -313,6 +313,18 @@ def two_runs(warm_pytest, tmp_path_factory):
     return folder, second
 
 
+def test_both_junit_files_have_the_same_message(two_runs):
+    """It says what was seen, and not only the terminal's first sentence."""
+    project, _ = two_runs
+    own, of_pytest = (
+        ET.parse(project / name).find(".//failure").get("message")
+        for name in ("straybit-out/pytest/junit.xml", "workers.xml")
+    )
+    _sentence, evidence = of_pytest.splitlines()
+    assert "holds" in evidence
+    assert own == of_pytest.replace("\n", " ")
+
+
 def test_a_run_with_clusters_leaves_a_report(two_runs):
     """All trials of all workers are in it, with the logs of failed tests.
 

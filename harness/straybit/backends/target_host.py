@@ -19,6 +19,11 @@ class TargetHost(OwnBackend):
     untested: dict[str, str]
     """The services that no fault may hit, each with the blank in its description."""
 
+    @property
+    def application_name(self) -> str:
+        """The name by which the user knows the system; empty if it has none."""
+        return ""
+
     def describe_gaps(self) -> list[str]:
         """Return a line for each other service whose recovery some trials have not checked."""
         return []

@@ -180,12 +180,16 @@ class IsolationCheck(msgspec.Struct, frozen=True, kw_only=True):
 class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     """`summary` says what was checked. `intact` writes were read back after the recovery.
 
-    `repeated` is the number of those that an earlier check of the run has counted, too.
+    `unread` writes could not be read.
+    `repeated` is the number of intact ones that an earlier check of the run has counted, too.
     `was_outage` means that every write during the faults has failed.
     `own_data` says where the data that straybit has not written was not checked.
     `own_amounts` says how much of it was, by store, and `own_doubts` what that left open.
     `own_unread` has a sentence on each part that could not be read, although all worked again.
-    `own_intact` counts the files and the rows of SQLite that were compared.
+    `own_compared` counts what was compared, by noun. It is None up to version 0.10.
+    `own_intact` counts only the files and the rows of SQLite among that.
+    `has_own_harm` means that some of that data was lost, wrong or unreadable.
+    `possible_losses` are the stores and services that lack some, although that is no proven harm.
     `has_no_data` means that the whole application had nothing of its own to lose.
     `promises` are those about messages.
     `harmed_stores` are those with lost or wrong data, if there were several stores.
@@ -210,6 +214,15 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     own_intact: int = 0
     has_no_data: bool = False
     emptied_caches: tuple[str, ...] = ()
+    unread: int = 0
+    own_compared: dict[str, int] | None = None
+    has_own_harm: bool = False
+    possible_losses: tuple[str, ...] = ()
+
+    @property
+    def has_compared(self) -> bool:
+        """Whether the trial has found out anything about any data."""
+        return self.was_read or bool(self.unread or self.own_compared or self.has_own_harm)
 
     @property
     def was_read(self) -> bool:

@@ -70,6 +70,7 @@ class MergedJob(msgspec.Struct, frozen=True, kw_only=True):
 class RunStarted(JournalRecord, frozen=True, kw_only=True):
     """The first line of every journal. `bin_s` is the width of a `Sample`'s bin, in seconds.
 
+    `application` is the name of the user's compose project.
     `defended` describes the `defences` in words, and `off` has the other defences of the target.
     `servers` has the number of servers and balancers in each region.
     Gossip-only nodes are servers without balancers.
@@ -98,6 +99,7 @@ class RunStarted(JournalRecord, frozen=True, kw_only=True):
     replay: str = ""
     not_tested: tuple[str, ...] = ()
     jobs: tuple[MergedJob, ...] = ()
+    application: str = ""
 
 
 class SubRun(JournalRecord, frozen=True, kw_only=True):
@@ -383,11 +385,21 @@ class Explanation(msgspec.Struct, frozen=True):
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
-    """The failure of a trial, for the short answer of a run. `risks` are the kinds of harm."""
+    """The failure of a trial, as every report tells it. `risks` are the kinds of harm.
+
+    `evidence` is the first thing that was seen, unless the `sentence` says that itself.
+    """
 
     sentence: str
     risks: tuple[str, ...] = ()
     explanations: tuple[Explanation, ...] = ()
+    evidence: str = ""
+
+    @property
+    def brief(self) -> list[str]:
+        """The lines of a short message: what happened, and why."""
+        causes = (explanation.cause for explanation in self.explanations)
+        return list(filter(None, [self.sentence, self.evidence, *causes]))
 
 
 class PytestResult(msgspec.Struct, frozen=True, kw_only=True):

@@ -32,6 +32,7 @@ from straybit.journal.records import (
     TrialKind,
     Verdict,
 )
+from straybit.old_files.data_checks import with_amounts
 from straybit.old_files.runs import as_judged
 from straybit.outcome import Outcome
 
@@ -124,6 +125,7 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
     counts: dict[str, int] = {}
     incomplete: str = ""
     jobs: tuple[MergedJob, ...] = ()
+    application: str = ""
 
     @property
     def faults(self) -> tuple[Trial, ...]:
@@ -195,7 +197,7 @@ def fold(
 def _fold_suite(events: Sequence[JournalRecord], started: RunStarted, damage: str) -> RunResult:
     """Return the result of a pytest run. Its tests decide the verdict, and its trials do not."""
     started = suite.with_conditions(started, events)
-    tests = suite.list_tests(events)
+    tests = tuple(map(with_amounts, suite.list_tests(events)))
     trials = suite.title_trials(_select(events, Trial), tests, started)
     incomplete = suite.why_incomplete(events, tests, damage)
     expectations = tuple(suite.expectations_of(tests))

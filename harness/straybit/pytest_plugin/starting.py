@@ -174,6 +174,7 @@ def describe_host(test: ClusterTest, host: Backend) -> None:
 
     if isinstance(host, TargetHost):
         test.about["backend"] = host.name
+        test.about["application"] = host.application_name
         test.untested = host.untested
         test.find_gaps = host.describe_gaps
         test.host = host

@@ -8,6 +8,12 @@ MAX_WORD_LENGTH = 60
 """How far an excerpt grows at each end. Compact JSON may have no space at all."""
 
 _COLOUR = re.compile(r"\x1b\[[\d;]*m")
+_LINE_BREAK = re.compile("[\n\v\f\r\x1c-\x1e\x85\u2028\u2029]")
+
+
+def one_line(text: str) -> str:
+    """Escape the line breaks in a sentence. A name or an error inside it may have some."""
+    return _LINE_BREAK.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
 def remove_colours(text: str) -> str:

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 
 from straybit.quoting.gate import mask, quote, quote_lines
 
-_SPECIAL = re.compile(r"[\\`*\[<&|~]|(?<!\w)_|_(?!\w)")
-"""Characters with a meaning inside a line of Markdown. An underscore inside a word has none."""
+_SPECIAL = re.compile(r"[\\`*\[<&|~]|(?<!\w)_|_(?!\w)|^[#>]")
+"""Characters with a meaning in a line of Markdown. An underscore inside a word has none."""
 
 
 def plain(text: str) -> str:

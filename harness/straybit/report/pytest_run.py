@@ -17,7 +17,7 @@ import pytest
 from straybit.chaos.errors import TrialFailed
 from straybit.disk import replace_file
 from straybit.quoting import gate
-from straybit.report.console.failure import explain_error
+from straybit.report.console.failure import describe_finding, explain_error
 
 LOGS = "logs"
 MAX_LOG_BYTES = 256 * 1024
@@ -48,7 +48,10 @@ def shorten_failure(
     ]
     representation = excinfo.getrepr(style="value", chain=False)
     if representation.reprcrash is not None:
-        representation.reprcrash.message = message[0]
+        # The short summary shows its first line, and --junitxml all of them.
+        error = excinfo.value
+        brief = describe_finding(error).brief if isinstance(error, TrialFailed) else message[:1]
+        representation.reprcrash.message = gate.quote_lines("\n".join(brief))
         if frames:
             representation.reprcrash.path = str(frames[-1].path)
             representation.reprcrash.lineno = frames[-1].lineno + 1

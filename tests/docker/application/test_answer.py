@@ -41,7 +41,7 @@ def test_only_the_store_that_may_be_a_queue_is_red(project):
     assert "add `cache: true` to stores.queue" in answer
     assert "All worked again after the kill of cache (data: lost only in cache, a cache)" in answer
     for text in (answer, *((report / name).read_text() for name in ("summary.md", "report.html"))):
-        beginning = text[text.index("What to change") : text.index("Shown to be safe")]
+        beginning = text[text.index("What to change") : text.index("Passed, with a caveat")]
         assert beginning.count("Redis comes back with its last snapshot") == 1
     assert "No test of MD5" in (report / "report.html").read_text()
 

@@ -17,7 +17,7 @@ from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.file import append_histories, read_histories
 from straybit.chaos.history.records import MachineLoad
 from straybit.lost_time import LostTime
-from straybit.report.suite.lanes import WriteCounts
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.story import list_spans
 from straybit.targets.reference.system import ClusterSystem
 from straybit_nodes.defences import parse_defences
@@ -401,8 +401,8 @@ def test_the_headline_counts_each_write_once(start):
     counted = set()
     histories = [during(running, lambda: None).history for _ in range(3)]
     checks = [record_data(history, zero=0, counted=counted) for history in histories]
-    assert WriteCounts.of(checks, each_once=True).intact == len(nodes[0].data)
-    assert WriteCounts.of(checks).intact > len(nodes[0].data)
+    assert DataAmounts.of(checks, each_once=True).intact == len(nodes[0].data)
+    assert DataAmounts.of(checks).intact > len(nodes[0].data)
 
 
 @pytest.mark.parametrize("refusing", [2, 3])

@@ -77,9 +77,10 @@ def test_a_fault_is_only_safe_if_no_test_of_it_says_otherwise():
         "  busy: the machine was busy",
         "Accepted:",
         "  power: an accepted risk: 3 writes are missing",
+        "Passed, with a caveat:",
+        "  All worked again after a reboot (data: no data yet).",
         "Shown to be safe:",
         "  No data was lost, and all worked again, after the update.",
-        "  All worked again after a reboot (data: no data yet).",
     ]
 
 

@@ -20,8 +20,8 @@ from straybit.report.console.status import Status
 from straybit.report.console.summary import RunSummary
 from straybit.report.console.table import Row, draw_table, row_of
 from straybit.report.storm.summary import describe_checks, judge_promises
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.gaps import list_gaps
-from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.story import ReportedTest
 from straybit.waiting import Wait, current_wait, waiting_for
 
@@ -72,7 +72,7 @@ def test_a_database_that_could_not_be_read_is_a_gap():
     gap = "straybit could not check your database /data/app.db in web (it cannot be copied)"
     facts = {
         "accounts": (Account(faults="a reboot"),),
-        "data": (DataCheck(summary="", intact=0, own_intact=60, own_unread=(gap,)),),
+        "data": (DataCheck(summary="", intact=0, own_compared={"file": 60}, own_unread=(gap,)),),
     }
     assert row_of(ReportedTest(test="a", **facts), "passed").data == "partly checked"
     assert list(list_gaps(ReportedTest(test="a", **facts), [], name="a")) == [f"{gap}."]
@@ -109,7 +109,7 @@ def test_a_terminal_gets_whole_words():
 def test_a_broker_has_messages():
     """Its totals do not call them writes."""
     lane = WriteLane(node="a", acknowledged=3, failed=0, lost=0, runs=(), kind=LaneKind.SENDS)
-    counts = WriteCounts.of([DataCheck(summary="", intact=3, lanes=(lane,))])
+    counts = DataAmounts.of([DataCheck(summary="", intact=3, lanes=(lane,))])
     assert str(counts) == "3 acknowledged messages intact, 0 lost"
 
 

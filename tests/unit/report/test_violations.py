@@ -4,8 +4,8 @@ from msgspec.structs import replace
 from suite_samples import RED_SUITE, sample_test, stale_read, write_suite
 
 from straybit.journal.data_checks import DataCheck, HotKeyCheck, PromiseCheck, PromiseVerdict
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.key_chart import chart_of
-from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.promises import describe_promises, without_repeats
 from straybit.report.suite.row import MAX_DRAWN_VIOLATIONS
 
@@ -43,7 +43,7 @@ def test_a_reason_without_an_example_is_told_once():
 def test_unreadable_hot_keys_are_counted():
     """They are neither intact nor harmed."""
     check = DataCheck(summary="", hot_keys=HotKeyCheck(intact=7, unread=2))
-    assert str(WriteCounts.of([check])) == "7 hot keys intact, 2 unreadable"
+    assert str(DataAmounts.of([check])) == "7 hot keys intact, 2 unreadable"
 
 
 def test_other_workloads_have_no_promises(tmp_path):

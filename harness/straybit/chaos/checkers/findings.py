@@ -22,6 +22,7 @@ from straybit.chaos.history.problems import sentences
 from straybit.chaos.history.records import TESTS_OWN_PROBE, StateReading, TrialHistory
 from straybit.chaos.steady import MAX_PROBLEMS_SHOWN
 from straybit.journal.records import Detection
+from straybit.quoting.excerpts import one_line
 
 
 class TrialFindings:
@@ -82,7 +83,8 @@ class TrialFindings:
     def data_problems(self) -> tuple[str, ...]:
         """Lines about the writes that are missing, changed or unreadable, worst first."""
         harm = [line for data in self.data for line in data.harm]
-        return (*harm, *(line for data in self.data for line in sentences(data.unread)))
+        unread = [line for data in self.data for line in sentences(data.unread)]
+        return tuple(map(one_line, [*harm, *unread]))
 
     @property
     def rot_harm(self) -> list[str]:

@@ -22,6 +22,7 @@ from straybit.chaos.checkers.symptoms import (
 from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.records import TESTS_OWN_PROBE, TrialHistory
+from straybit.quoting.excerpts import one_line
 from straybit.target import Answer
 
 NO_STATE = "the system has no state() to compare"
@@ -45,7 +46,7 @@ def _wrong_answers(findings: TrialFindings) -> Iterator[str]:
 def _harm_to_data(checker: type[DataFindings], findings: TrialFindings) -> Iterator[str]:
     for data in findings.data:
         if isinstance(data, checker):
-            yield from data.harm
+            yield from map(one_line, data.harm)
 
 
 def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Self
 
+from straybit.quoting.excerpts import one_line
+
 
 class CauseLine(str):
     """Its `text` follows a `label`, and `where` it applies, as in `Likely cause in db`."""
@@ -14,7 +16,7 @@ class CauseLine(str):
 
     def __new__(cls, text: str, where: str = "", *, label: str = "Likely cause") -> Self:
         """Without a label, the text is a whole sentence."""
-        line = super().__new__(cls, f"{label}{where}: {text}" if label else text)
+        line = super().__new__(cls, one_line(f"{label}{where}: {text}" if label else text))
         line.text = text
         return line
 
@@ -42,6 +44,6 @@ def possible_cause(text: str, where: str = "") -> CauseLine:
 
 def remedy_lines(remedy: str) -> Iterator[str]:
     """Yield the lines of a remedy that may have several."""
-    first, *more = remedy.splitlines()
+    first, *more = remedy.split("\n")
     yield RemedyLine(first)
     yield from map(AsideLine, more)

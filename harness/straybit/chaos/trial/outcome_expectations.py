@@ -26,6 +26,7 @@ from straybit.chaos.trial.failures import fail, require_valid, void
 from straybit.chaos.trial.wording import describe_unexpected
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome
+from straybit.quoting.excerpts import one_line
 from straybit_faults.flip import Flip
 from straybit_faults.names import suggest_alternatives
 
@@ -105,9 +106,7 @@ def check_recovered(
         through = WriteOnceFindings(history).harm_through_application
         lines = [
             findings.data_problems[0],
-            *through,
-            *own.harm,
-            *sentences(own.unread),
+            *map(one_line, [*through, *own.harm, *sentences(own.unread)]),
             *history.effects,
             findings.recovery.problems[0],
         ]

@@ -24,7 +24,7 @@ def explain_error(error: BaseException) -> str:
         return f"No verdict: {error.explanation}\n{advice}"
     if isinstance(error, TrialFailed) and (risks := risks_behind(error)):
         headline = summarize_harm(TrialFindings(history_behind(error)), risks)
-        details = [line for line in str(error).splitlines() if line != error.outcome_line]
+        details = [line for line in str(error).split("\n") if line != error.outcome_line]
         return "\n".join([f"{headline}.", *details])
     return str(error)
 
@@ -32,8 +32,10 @@ def explain_error(error: BaseException) -> str:
 def describe_finding(failure: TrialFailed) -> Finding:
     """Return what the short answer of a run says about a failure."""
     risks = failure.risks if isinstance(failure, DefectError) else risks_behind(failure)
+    sentence, *details = explain_error(failure).split("\n")
     return Finding(
-        sentence=explain_error(failure).partition("\n")[0],
+        sentence=sentence,
+        evidence=details[0] if risks_behind(failure) else "",
         risks=tuple(map(str, risks)),
         explanations=_find_explanations(failure.advice_lines),
     )

@@ -17,7 +17,8 @@ from straybit.chaos.checkers.keys.harm import Harm, check_keys
 from straybit.chaos.checkers.keys.logs import hot_key_logs
 from straybit.chaos.history.visitor import APPLICATION
 from straybit.journal.data_checks import DataCheck
-from straybit.report.suite.lanes import WriteCounts
+from straybit.quoting.excerpts import one_line
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.wording import in_stores, join_phrases, name_faults
 
 _OF_CALLERS = {
@@ -30,7 +31,7 @@ _OF_CALLERS = {
 def summarize_harm(findings: TrialFindings, risks: Collection[Risk]) -> str:
     """Name the faults and each of these kinds of harm, without a full stop."""
     harm = [*_to_data(findings, risks), *_to_service(findings, risks)]
-    return after_faults(findings, join_clauses(harm))
+    return one_line(after_faults(findings, join_clauses(harm)))
 
 
 def join_clauses(clauses: Sequence[str]) -> str:
@@ -106,7 +107,7 @@ def _describe_loss(findings: TrialFindings) -> str:
     empty = DataCheck(summary="")
     usual = (data for data in findings.data if Risk.LOST_WRITES in data.find_risks())
     checks = [data.add_to(empty, ReportContext(zero=0)) for data in usual if not data.workload]
-    counts = WriteCounts.of(checks)
+    counts = DataAmounts.of(checks)
     store = _who(findings, Risk.LOST_WRITES)
     if counts.lost:
         return f"{counts.noun} that {store} had acknowledged were missing"

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from straybit.chaos.storm.coverage import describe_storm, telling_rounds
 from straybit.journal.data_checks import DataCheck, IsolationCheck, PromiseVerdict
 from straybit.journal.storms import RoundVerdict, StormRecord
-from straybit.report.suite.lanes import WriteCounts
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.promises import list_promises
 
 
@@ -54,9 +54,9 @@ def describe_checks(storm: StormRecord, *, if_broken: str = "") -> list[str]:
 
 def _describe_data(storm: StormRecord) -> str:
     checks = checks_of([storm])
-    counts = WriteCounts.of(checks, each_once=True)
+    counts = DataAmounts.of(checks, each_once=True)
     text = str(dataclasses.replace(counts, unchecked=0))
-    unchecked = len(storm.rounds) - sum(check.was_read for check in checks)
+    unchecked = len(storm.rounds) - sum(check.has_compared for check in checks)
     if 0 < unchecked < len(storm.rounds):
         text += f"; no data was checked in {_count_rounds(unchecked)}"
     return text

@@ -10,13 +10,19 @@ from typing import NamedTuple
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.gaps import NO_START
 from straybit.journal.attempts import AttemptSummary
+from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import Explanation, Finding, SuiteTest
 from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
 from straybit.report.facts import OWN_DEFENCES
+from straybit.report.storm.summary import checks_of
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.cells import INTACT
 from straybit.report.suite.saving_steps import TITLE, describe_steps, merge_unsaved
 from straybit.report.suite.wording import join_phrases
 
+NEEDS_BACKUP = "Needs a backup"
+WITH_CAVEAT = "Passed, with a caveat"
+SAFE = "Shown to be safe"
 NOT_TESTED = "Not tested"
 MAX_PROBLEMS = 6
 MAX_GAPS = 6
@@ -49,7 +55,7 @@ class Problem:
     def details(self) -> list[str]:
         """The lines below its sentence."""
         texts = (text for one in self.explanations for text in (one.cause, one.remedy))
-        lines = [line for text in texts for line in text.splitlines()]
+        lines = [line for text in texts for line in text.split("\n") if line]
         names = self.tests[:MAX_NAMED_TESTS]
         if more := len(self.tests) - len(names):
             names.append(f"{more} more")
@@ -93,13 +99,12 @@ def find_answer(
     if not is_complete and len(gaps) > MAX_GAPS + 1:
         gaps = [*gaps[:MAX_GAPS], f"The report has {len(gaps) - MAX_GAPS} more."]
     passes = _find_passes(tests)
-    needs_backup = [one for one in passes if one.summary.has_unread_data]
-    safe = [one for one in passes if not one.summary.has_unread_data]
     sections = [
-        Section("Needs a backup", list(_describe_passes(needs_backup))),
+        _describe_passes(NEEDS_BACKUP, passes),
         Section("No verdict", list(_describe_each(tests, ERROR))),
         Section("Accepted", list(_describe_each(tests, XFAILED))),
-        Section("Shown to be safe", list(_describe_passes(safe))),
+        _describe_passes(WITH_CAVEAT, passes),
+        _describe_passes(SAFE, passes),
         Section(NOT_TESTED, gaps),
     ]
     omitted = f"The report has {more} more." if more else ""
@@ -161,31 +166,62 @@ def _describe_each(tests: Sequence[SuiteTest], status: str) -> Iterator[str]:
 
 
 class _Pass(NamedTuple):
-    """The `phrase` that names a fault, and a test of it that has passed."""
+    """A test that has passed, with the `phrases` of those of its faults that count."""
 
-    phrase: str
+    phrases: Sequence[str]
     summary: AttemptSummary
+    checks: Sequence[DataCheck]
 
 
 def _find_passes(tests: Sequence[SuiteTest]) -> list[_Pass]:
-    """A fault only counts if no test of it has seen harm, or has ended without a verdict."""
+    """A fault only counts if no test of it has seen harm, or has ended without a verdict.
+
+    It is only safe if no test of it has found any data missing.
+    """
     summaries = [(test, test.summary) for test in tests if test.summary]
-    doubtful = {
-        phrase
-        for test, summary in summaries
-        if test.status != PASSED or summary.saw_harm or test.earlier_summaries
-        for phrase in summary.phrases
-    }
-    passes = (_Pass(phrase, summary) for _, summary in summaries for phrase in summary.phrases)
-    return [one for one in passes if one.phrase not in doubtful]
+    doubtful: set[str] = set()
+    with_loss: set[str] = set()
+    for test, summary in summaries:
+        if test.status != PASSED or summary.saw_harm or test.earlier_summaries:
+            doubtful.update(summary.phrases)
+        amounts = DataAmounts.of(_checks_of(test))
+        if summary.has_unread_data or amounts.possible_losses or amounts.emptied_caches:
+            with_loss.update(summary.phrases)
+
+    passes = []
+    for test, summary in summaries:
+        excluded = doubtful | with_loss if _title_of(summary) == SAFE else doubtful
+        if phrases := [phrase for phrase in summary.phrases if phrase not in excluded]:
+            passes.append(_Pass(phrases, summary, _checks_of(test)))
+    return passes
 
 
-def _describe_passes(passes: Sequence[_Pass]) -> Iterator[str]:
-    faults: dict[tuple[str, str], dict[str, None]] = defaultdict(dict)
-    for phrase, summary in passes:
-        faults[_describe_result(summary)][phrase] = None
-    for (beginning, end), phrases in faults.items():
-        yield f"{beginning} after {'; '.join(phrases)}{end}"
+def _checks_of(test: SuiteTest) -> list[DataCheck]:
+    return [*test.data, *checks_of(test.storms)]
+
+
+def _title_of(summary: AttemptSummary) -> str:
+    """Return the title of the section for a test that has passed."""
+    if summary.has_unread_data:
+        return NEEDS_BACKUP
+    return SAFE if summary.data == INTACT and not summary.setbacks else WITH_CAVEAT
+
+
+def _describe_passes(title: str, passes: Sequence[_Pass]) -> Section:
+    alike: dict[tuple[str, str], list[_Pass]] = defaultdict(list)
+    for one in passes:
+        if _title_of(one.summary) == title:
+            alike[_describe_result(one.summary)].append(one)
+
+    lines = []
+    for (beginning, end), group in alike.items():
+        phrases = dict.fromkeys(phrase for one in group for phrase in one.phrases)
+        line = f"{beginning} after {'; '.join(phrases)}{end}"
+        checks = [check for one in group for check in one.checks]
+        if title == SAFE and (amounts := DataAmounts.of(checks).describe_compared()):
+            line += f" straybit compared {amounts}."
+        lines.append(line)
+    return Section(title, lines)
 
 
 def _describe_result(summary: AttemptSummary) -> tuple[str, str]:

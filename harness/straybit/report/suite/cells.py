@@ -19,7 +19,7 @@ from straybit.report.console.accounts import Account
 from straybit.report.facts import seconds
 from straybit.report.storm.spans import slowest_recoveries
 from straybit.report.storm.summary import checks_of
-from straybit.report.suite.lanes import WriteCounts
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.outage import longest_outage_s
 from straybit.report.suite.promises import mixed_trials
 from straybit.report.suite.story import ReportedTest
@@ -43,7 +43,7 @@ def summarize_attempt(test: ReportedTest, status: str) -> AttemptSummary | None:
     phrases += ["a storm of random faults" for _ in test.storms]
     has_verdict = status != ERROR and all(account.has_verdict for account in test.accounts)
     has_verdict &= not any(storm.was_interrupted for storm in test.storms)
-    counts = WriteCounts.of([*test.data, *checks_of(test.storms)], each_once=bool(test.storms))
+    counts = DataAmounts.of([*test.data, *checks_of(test.storms)], each_once=bool(test.storms))
     unharmed = _describe_intact(test, counts) if has_verdict else "no verdict"
     harms = tuple(_list_harms(test, counts))
     return AttemptSummary(
@@ -109,7 +109,7 @@ def _risks_of(test: ReportedTest) -> set[Risk]:
     return {risk for account in test.accounts for risk in account.risks}
 
 
-def _list_harms(test: ReportedTest, counts: WriteCounts) -> Iterator[str]:
+def _list_harms(test: ReportedTest, counts: DataAmounts) -> Iterator[str]:
     """Yield the kinds of harm to data. A storm has no risks, so its counts decide."""
     risks = _risks_of(test) & DATA_RISKS
     kinds = [str(risk) for risk in Risk if risk in risks]
@@ -122,7 +122,7 @@ def _list_harms(test: ReportedTest, counts: WriteCounts) -> Iterator[str]:
         yield "a failed round"
 
 
-def _in_harmed_stores(test: ReportedTest, counts: WriteCounts) -> str:
+def _in_harmed_stores(test: ReportedTest, counts: DataAmounts) -> str:
     stores = [store for account in test.accounts for store in account.harmed_stores]
     return in_stores([*counts.harmed_stores, *stores])
 
@@ -140,7 +140,7 @@ def _has_failed_round(test: ReportedTest) -> bool:
     return any(one.verdict is RoundVerdict.FAILED for storm in test.storms for one in storm.rounds)
 
 
-def _describe_harm(test: ReportedTest, counts: WriteCounts) -> str:
+def _describe_harm(test: ReportedTest, counts: DataAmounts) -> str:
     parts = []
     if damage := _describe_damage(test, counts):
         parts.append(damage + _in_harmed_stores(test, counts))
@@ -151,7 +151,7 @@ def _describe_harm(test: ReportedTest, counts: WriteCounts) -> str:
     return ", ".join(parts)
 
 
-def _describe_damage(test: ReportedTest, counts: WriteCounts) -> str:
+def _describe_damage(test: ReportedTest, counts: DataAmounts) -> str:
     risks = _risks_of(test)
     is_wrong = Risk.WRONG_DATA in risks
     is_lost = bool(risks & {Risk.LOST_WRITES, Risk.LOST_OLD_DATA})
@@ -169,18 +169,18 @@ def _harm_to_keys(test: ReportedTest) -> set[str]:
     return {violation.harm for _, keys in trials for violation in keys.violations} - {""}
 
 
-def _describe_intact(test: ReportedTest, counts: WriteCounts) -> str:
+def _describe_intact(test: ReportedTest, counts: DataAmounts) -> str:
     if _has_failed_round(test):  # its record does not say whether other data was harmed
         return "see the failure"
-    if caches := [name for check in test.data for name in check.emptied_caches]:
-        return f"lost only{in_stores(caches)}, a cache"
-    if test.data and all(check.has_no_data for check in test.data):
+    if counts.possible_losses:
+        return f"possible loss{in_stores(counts.possible_losses)}"
+    if counts.emptied_caches:
+        return f"lost only{in_stores(counts.emptied_caches)}, a cache"
+    if counts.has_no_data:
         return "no data yet"
-    if not (counts.intact or any(check.own_intact for check in test.data)):
+    if not counts.has_intact_data:
         return NOT_CHECKED
-    lacks_writes = counts.intact and counts.unchecked
-    is_partial = lacks_writes or any(check.own_unread for check in test.data)
-    return "partly checked" if is_partial else INTACT
+    return "partly checked" if counts.is_partial else INTACT
 
 
 def _slowest_recovery_s(test: ReportedTest) -> float | None:

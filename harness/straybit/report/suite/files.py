@@ -107,6 +107,7 @@ def _case_of(row: SuiteRow) -> _Case:
     *parents, name = file.removesuffix(".py").replace("/", "."), *names
     output = [f"{view.fault}: {view.catch}" for view in row.catches]
     output += [f"recovery {view.took}, {view.budget}" for view in row.recoveries]
+    output += row.data_findings
     data = [check.summary for check in row.test.data if check.hot_keys or check.promises]
     output += without_repeats(data + describe_promises(row.test.data), row.test.data)
     for storm in row.test.storms:
@@ -129,6 +130,8 @@ def _elements_of(row: SuiteRow) -> Iterator[_Element]:
         yield _Element("skipped", NO_VERDICT, "the run ended before this test")
     for result in test.results:
         message = result.message.partition("\n")[0]
+        if result.finding:
+            message = " ".join(result.finding.brief)
         lines = [result.traceback or result.message]
         if result.source is not None:
             lines.append(f"at {result.source.path}:{result.source.line}")

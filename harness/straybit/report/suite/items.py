@@ -62,7 +62,7 @@ def describe_failure(
     if isinstance(excinfo.value, TrialFailed | InvalidTrial | FlipIdError | pytest.fail.Exception):
         error = excinfo.value
         text = error.explanation if isinstance(error, InvalidTrial) else str(error)
-        lines = without_printed_test(text, storms).splitlines()
+        lines = without_printed_test(text, storms).split("\n")
         own_lines = [line for line in lines if not line.startswith(("flip: ", "replay: "))]
         message = _clean("\n".join(explain_ids(own_lines)))[:MAX_MESSAGE_LENGTH]
         traceback = ""

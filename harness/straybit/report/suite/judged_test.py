@@ -12,7 +12,7 @@ from straybit.journal.records import (
 )
 from straybit.journal.result import RunResult
 from straybit.report.storm.summary import judge_promises
-from straybit.report.suite.lanes import WriteCounts
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.promises import list_promises
 from straybit.report.suite.tones import Tone, tone_of
 from straybit.report.suite.wording import (
@@ -37,7 +37,7 @@ class JudgedTest:
     @property
     def has_lost_data(self) -> bool:
         """Whether a write was lost, or a hot key harmed."""
-        counts = WriteCounts.of(self.test.data)
+        counts = DataAmounts.of(self.test.data)
         return bool(counts.lost or counts.harmed_keys)
 
     @cached_property

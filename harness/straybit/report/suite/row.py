@@ -12,9 +12,10 @@ from straybit.journal.records import (
 from straybit.journal.result import RunResult
 from straybit.report.ids import notes_on_ids
 from straybit.report.storm.summary import headline_of
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.anomalies import list_anomalies
 from straybit.report.suite.judged_test import JudgedTest
-from straybit.report.suite.lanes import WriteCounts, join_lanes
+from straybit.report.suite.lanes import join_lanes
 from straybit.report.suite.promises import mixed_trials
 from straybit.report.suite.span_view import SpanView
 from straybit.report.suite.tones import Tone
@@ -121,11 +122,16 @@ class SuiteRow(JudgedTest):
             parts.append(f"recovery {closest.took}, {closest.budget}")
         if any(view.trial.unconfirmed for view in self.trials):
             parts.append("cannot confirm each node's return")
-        if self.test.data:
-            parts.append(str(WriteCounts.of(self.test.data)))
-        if self.test.summary and self.test.summary.has_unread_data:
-            parts.append("some data is unreadable")
-        return " · ".join(parts)
+        return " · ".join([*parts, *self.data_findings])
+
+    @property
+    def data_findings(self) -> list[str]:
+        """What its trials have compared, and what they have found."""
+        amounts = DataAmounts.of(self.test.data)
+        lines = [str(amounts)] if self.test.data else []
+        if self.test.summary and self.test.summary.has_unread_data and not amounts.unread:
+            lines.append("some data is unreadable")
+        return lines
 
     @cached_property
     def timeline_s(self) -> float:

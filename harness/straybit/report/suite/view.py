@@ -14,10 +14,11 @@ from straybit.journal.result import RunResult
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.storm.spans import slowest_recoveries
 from straybit.report.storm.summary import checks_of
+from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.answer import Answer, find_answer, is_about_users_system
 from straybit.report.suite.entry import SuiteEntry
 from straybit.report.suite.gaps import merge_gaps
-from straybit.report.suite.lanes import WriteCounts, notes_on_data
+from straybit.report.suite.lanes import notes_on_data
 from straybit.report.suite.rates import base_id, tally_tests
 from straybit.report.suite.row import SuiteRow
 from straybit.report.suite.span_view import SpanView
@@ -50,6 +51,11 @@ class SuiteView:
         return "PASSED" if self.result.verdict is Verdict.MET else "FAILED"
 
     @property
+    def subject(self) -> str:
+        """What a heading begins with, such as `shop: `. It is empty if the name is not known."""
+        return f"{self.result.application}: " if self.result.application else ""
+
+    @property
     def conditions(self) -> str:
         """What was tested, and how."""
         result = self.result
@@ -72,9 +78,9 @@ class SuiteView:
         return ", ".join(parts)
 
     @property
-    def writes(self) -> WriteCounts | None:
-        """The writes of all tests, unless none of them says what it has checked."""
-        return WriteCounts.of(self._checks, each_once=True) if self._checks else None
+    def amounts(self) -> DataAmounts | None:
+        """The data of all tests, unless none of them says what it has checked."""
+        return DataAmounts.of(self._checks, each_once=True) if self._checks else None
 
     @property
     def _checks(self) -> list[DataCheck]:

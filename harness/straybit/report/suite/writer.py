@@ -192,6 +192,8 @@ def shared_conditions(descriptions: Sequence[dict[str, Any]]) -> dict[str, Any]:
     backends = dict.fromkeys(about["backend"] for about in descriptions if about.get("backend"))
     if backends:
         shared["backend"] = ", ".join(backends)
+    if names := {about["application"] for about in descriptions if about.get("application")}:
+        shared["application"] = ", ".join(sorted(names))
     if len({about.get("defended") for about in descriptions}) > 1:
         shared["defended"] = "defences that differ between tests"
         for key in ("defences", "off"):

@@ -22,7 +22,7 @@ from straybit.chaos.workload.values import (
 from straybit.journal.records import Trial
 from straybit.old_files.histories import TrialHistory, upgraded
 from straybit.old_files.store_records import DataRead, DataWrite, StoreHistory, WriteResult
-from straybit.report.suite.lanes import WriteCounts
+from straybit.report.suite.amounts import DataAmounts
 
 MISSING = {"missing": ("k0",)}
 UNREAD = {"unread": ("k0",), "error": "refused"}
@@ -92,7 +92,7 @@ def test_writes_that_nobody_read_are_not_called_intact():
     """Neither in the line for the terminal nor in the counts."""
     history = history_of("+++")
     assert describe_data(history) == "no data was checked: nothing was read back"
-    assert str(WriteCounts.of([record_data(history, zero=0)])) == "no data was checked"
+    assert str(DataAmounts.of([record_data(history, zero=0)])) == "no data was checked"
 
 
 @pytest.mark.parametrize(

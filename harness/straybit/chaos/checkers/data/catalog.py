@@ -8,6 +8,7 @@ from straybit.chaos.checkers.data.messages import MessageFindings
 from straybit.chaos.checkers.data.mixed import HotKeyFindings
 from straybit.chaos.checkers.data.once import WriteOnceFindings
 from straybit.chaos.checkers.data.own import OwnDataFindings, describe_unchecked
+from straybit.chaos.checkers.data.own_amounts import count_items, find_possible_losses
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext
 from straybit.chaos.checkers.data.restore import RestoreFindings
 from straybit.chaos.checkers.data.transactions import TransactionFindings
@@ -67,6 +68,9 @@ def record_data(
     check = DataCheck(
         summary=describe_data(history),
         own_data=describe_unchecked(history),
+        own_compared=count_items(history.own_data),
+        has_own_harm=bool(OwnDataFindings(history).proven),
+        possible_losses=find_possible_losses(history),
         harmed_stores=tuple(name_stores(history, _harmed_nodes(workloads))),
     )
     for data in workloads:

@@ -236,6 +236,7 @@ class WriteOnceFindings(DataFindings):
             intact=len(intact),
             lanes=draw_lanes(stores, start=history.start, zero=context.zero),
             repeated=repeated,
+            unread=sum(len(ledger.unverified) for ledger in self.ledgers),
             emptied_caches=tuple(ledger.store for ledger in self._emptied_caches),
             was_outage=any(has_every_write_failed(history, log) for log in self._logs),
         )

@@ -98,6 +98,12 @@ class ComposeHost(TargetHost):
         self._attached_at = self._learned_at = services.clock.unix_now()
 
     @property
+    def application_name(self) -> str:
+        """The name of the user's compose project. A copy has another."""
+        copy = self.services.copy
+        return (copy.original if copy else self.services.application).project
+
+    @property
     def node_names(self) -> NodeNames:
         """The nodes under test, and the test itself."""
         return NodeNames(

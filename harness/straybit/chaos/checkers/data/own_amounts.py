@@ -1,0 +1,37 @@
+"""How much of the user's own data a trial has compared, and where some of it may be lost."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.checkers.own_data import judge_own_data
+from straybit.chaos.history.own_data import FileFate, OwnDataCheck
+from straybit.chaos.history.records import TrialHistory
+
+
+def count_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
+    """Count the compared items by their noun, such as `row` or `file`."""
+    counts = Counter[str]()
+    for check in checks:
+        counts[check.item] += sum(change.sampled for change in check.changes)
+        if check.files and not check.files.why_unread:
+            counts[check.item] += check.files.at_rest
+    return dict(+counts)
+
+
+def find_possible_losses(history: TrialHistory) -> tuple[str, ...]:
+    """Return the stores and services that lack data, although that is no proven harm."""
+    owners = (check.owner for check in history.own_data if _may_have_lost(check, history))
+    return tuple(dict.fromkeys(owners))
+
+
+def _may_have_lost(check: OwnDataCheck, history: TrialHistory) -> bool:
+    harms = judge_own_data(check, history)
+    if any(harm.excuse and harm.risk is not Risk.WRONG_DATA for harm in harms):
+        return True
+    if check.objects and any(objects.is_unused for objects in check.objects.lost):
+        return True
+    folders = check.files.folders if check.files else ()
+    return any(not one.evidence and one.fate is not FileFate.REBUILT for one in folders)
