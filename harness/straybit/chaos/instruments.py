@@ -8,6 +8,7 @@ from typing import Protocol
 
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.gaps import Defect, Gap
+from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, reported
 from straybit.chaos.history.records import STEADY_PROBE, SentOn, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
@@ -128,6 +129,10 @@ class InstrumentedSystem(System):
 
     def find_dead(self, since: float) -> Sequence[str]:
         """Return the nodes that have exited by themselves since then, and that nothing restarts."""
+        return ()
+
+    def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
+        """Return what may hold up a node that does not work, after faults that began at `since`."""
         return ()
 
     def quote_log(self, node: str) -> str:

@@ -8,6 +8,7 @@ import msgspec
 
 from straybit.chaos.checkers.dependents import keeps_exiting
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.hindrances import excuse_slowness
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.recovery import RecoveryBounds
 from straybit.chaos.durations import format_duration
@@ -109,9 +110,8 @@ def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
     is_proven = findings.is_sticky or findings.crashed or history.dead or keeps_exiting(history)
     if not findings.stays_broken or not bounds.problems or is_proven:
         return ""
-    return excuse_absence(
-        findings.history, bounds.at_least_s, since=bounds.broken_since, limit_s=limit_s
-    )
+    excuse = excuse_absence(history, bounds.at_least_s, since=bounds.broken_since, limit_s=limit_s)
+    return excuse or excuse_slowness(findings, limit_s)
 
 
 def _describe_limit(limit_s: float, slow_motion: int) -> str:

@@ -8,6 +8,7 @@ from straybit.backends.stalls import describe_stall
 from straybit.chaos.checkers.clients import describe_damage
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.full_copies import doubts_about_copies
+from straybit.chaos.checkers.hindrances import blame_seal
 from straybit.chaos.checkers.load import has_stalled
 from straybit.chaos.checkers.timeliness import judge_recovery
 from straybit.chaos.checkers.uploads import describe_unjudged
@@ -41,6 +42,7 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
         yield doubt_about_disks(findings)
         yield from _doubts_about_data(findings)
     yield from _earlier_damage(findings)
+    yield blame_seal(findings)
     yield blame_host(findings)
     yield describe_unjudged(findings)
 
@@ -180,6 +182,8 @@ def choose_retry(findings: TrialFindings) -> Retry:
     """Return whether an invalid trial may be tried again."""
     history = findings.history
     if findings.crashed or history.limits_reached or history.why_not_outrun:
+        return Retry.NEVER
+    if blame_seal(findings):
         return Retry.NEVER
     if has_stalled(history) or history.clock_jump:
         did_badly = findings.is_harm_proven or findings.recovery.problems or findings.clients.hung

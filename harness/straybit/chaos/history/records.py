@@ -11,6 +11,7 @@ import msgspec
 
 from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.history.full_copy import FullCopy
+from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.operations import (
     DataModel,
     Operation,
@@ -399,6 +400,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     exits: tuple[Exit, ...] = ()
     dead: tuple[str, ...] = ()
     """The nodes that had exited by the end of the recovery, and that nothing would restart."""
+    hindrances: tuple[Hindrance, ...] = ()
+    """What was seen of the nodes that still failed when the wait for the recovery ended."""
     last_output: str = ""
     """The end of the log of such a node, or of one that did not work after maintenance."""
     away: tuple[str, ...] = ()

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.hindrances import blame_seal
 from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
 from straybit.chaos.checkers.table import describe_harm, why_unconfirmed, why_untimed
 from straybit.chaos.checkers.timeliness import Timing, judge_recovery
@@ -57,7 +58,7 @@ def find_gaps(findings: TrialFindings) -> dict[str, str]:
 def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
     """Harm counts even if one of the faults has no receipt: the next round would bury it."""
     history = findings.history
-    if cause := "; ".join(host_problems(history)) or blame_host(findings):
+    if cause := "; ".join(host_problems(history)) or blame_seal(findings) or blame_host(findings):
         return RoundVerdict.UNPROVEN, cause
     if harm := _describe_harm(findings):
         return RoundVerdict.FAILED, "\n".join(dict.fromkeys([*harm, *history.effects]))

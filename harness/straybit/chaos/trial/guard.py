@@ -14,6 +14,7 @@ from weakref import WeakSet
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.gaps import Defect, Gap
+from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, reported, sentences
 from straybit.chaos.history.records import STEADY_PROBE, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
@@ -212,6 +213,10 @@ class Guard(InstrumentedSystem):
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""
         return self._instruments.find_dead(since)
+
+    def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
+        """See InstrumentedSystem."""
+        return self._instruments.find_hindrances(node, since)
 
     def quote_log(self, node: str) -> str:
         """See InstrumentedSystem."""

@@ -19,6 +19,7 @@ from straybit.chaos.checkers.damage import receivers_of
 from straybit.chaos.checkers.delivery import find_read_times, is_in_proxy, needs_reading
 from straybit.chaos.checkers.dependents import find_any_failed_dependent
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.hindrances import NOT_UP
 from straybit.chaos.checkers.ledger import fault_began_at
 from straybit.chaos.checkers.load import load_for_waits
 from straybit.chaos.checkers.objects import all_answers
@@ -331,6 +332,15 @@ class Observer:
     def fetch_exits(self) -> None:
         """Update the exits."""
         self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
+
+    def fetch_hindrances(self) -> None:
+        """Look at the nodes that the last round of probes has found not to be up."""
+        history = self.history
+        failures = history.probes[-1].failures
+        nodes = dict.fromkeys(one.node for one in failures if one.node and one.kind in NOT_UP)
+        since = fault_began_at(history)
+        by_node = (self._system.find_hindrances(node, since) for node in nodes)
+        history.hindrances = tuple(itertools.chain.from_iterable(by_node))
 
     def fetch_last_output(self) -> None:
         """Keep the log of a dependent that has failed, or of a dead node.

@@ -225,6 +225,7 @@ class Prober:
                 also_at=since + budget_s + OVERDUE_S,
                 give_up=partial(self._should_give_up, deadline, budget_s, since),
             )
+        self._observer.fetch_hindrances()
         if self._history.probes[-1].results[-1].name != self._choice.state.name:
             self._observer.read_state()
 

@@ -36,10 +36,10 @@ def listening_ports(services: ComposeServices, container: str) -> set[int]:
     return ports
 
 
-def await_servers(services: ComposeServices, timeout_s: float) -> None:
-    """Wait for the services that are meant to be called. Later steps name one that stays silent."""
+def await_servers(services: ComposeServices, timeout_s: float) -> tuple[str, ...]:
+    """Wait for the services that are meant to be called, and return those that stay silent."""
     with waiting_for("the services to listen", timeout_s):
-        await_no_problems(lambda: _find_silent(services), LIVE, timeout_s, every_s=POLL_S)
+        return await_no_problems(lambda: _find_silent(services), LIVE, timeout_s, every_s=POLL_S)
 
 
 def _find_silent(services: ComposeServices) -> Iterator[str]:

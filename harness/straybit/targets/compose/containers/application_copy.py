@@ -35,6 +35,7 @@ class ApplicationCopy(Application):
         ports: Mapping[str, Sequence[Model]],
         gate: str,
         find_breaches: FindBreaches,
+        blocked_hosts: Callable[[], Mapping[str, Sequence[str]]],
     ) -> None:
         vars(self).update(vars(original))  # its folder, its description and its engine
         self.original = original
@@ -60,6 +61,10 @@ class ApplicationCopy(Application):
 
         self.gate = gate
         """The id of a container in all its networks."""
+        self.blocked_hosts = blocked_hosts
+        """Returns the outside hosts that each service has called in vain so far."""
+        self.start_s = 0.0
+        """How long its containers took to run, and to pass their `healthcheck`."""
         self.has_data = False
         """Whether it has any data of the original."""
         self.originals: Mapping[str, ContainerDetails] = {}

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from straybit.backends import clean_up_on_error
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.guardian import Guardian
@@ -106,8 +107,10 @@ class CopyStarter:
         settling = Settling(
             project, must_run=self._must_run(project), with_pid_files=with_pid_files
         )
+        began = LIVE.now()
         failed = settling.start()
         if not (failed or settling.error):
+            project.application.start_s = LIVE.now() - began
             return True
         explanations = project.application.explain_failures(*(one.id for one in failed.values()))
         blocked = project.blocked_hosts()

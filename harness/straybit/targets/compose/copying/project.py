@@ -277,6 +277,7 @@ class CopyProject:
             ports={name: one.get("ports") or [] for name, one in self._services.items()},
             gate=self.gate.id,
             find_breaches=self._belongings.find_breaches,
+            blocked_hosts=self.blocked_hosts,
         )
         with_jobs = self._original.with_jobs(self.wanted, among=self._services)
         self.application.with_jobs = with_jobs

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import re
 from collections.abc import Iterable, Sequence
 
@@ -21,6 +22,10 @@ from straybit.targets.compose.network.traffic import TEST
 
 _UNKNOWN = "straybit knows no store there"
 _NO_BACKUPS = "`backups` has no commands for it, and only you know how you take one"
+
+START_MARGIN = 2
+"""A start after a crash has more to do, and another machine may be slower."""
+BUDGET_STEP_S = 10
 
 
 class SuiteDraft:
@@ -87,12 +92,13 @@ class SuiteDraft:
 
     @property
     def recovery_budget_s(self) -> int:
-        """The budget that the slowest of the stores needs."""
+        """The budget that the slowest of the stores needs, and a start of the whole application."""
         clusters = self._seen.clusters
         budgets = [cluster.store.recovery_budget_s for cluster in clusters if cluster.store]
         failovers = filter(None, map(self._seen.failover_of, clusters))
         budgets += [failover.recovery_budget_s for failover in failovers]
-        return max(budgets, default=RECOVERY_BUDGET_S)
+        steps = math.ceil(START_MARGIN * self._seen.start_s / BUDGET_STEP_S)
+        return max(steps * BUDGET_STEP_S, *(budgets or [RECOVERY_BUDGET_S]))
 
     def source(self) -> str:
         """Return the text of the test module, or an empty string if no test fits."""

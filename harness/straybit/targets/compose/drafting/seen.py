@@ -170,6 +170,8 @@ class SeenApplication:
     """Those of the `gaps` that are defects of the application."""
     original: OriginalData = field(default_factory=OriginalData)
     """The user's own containers."""
+    start_s: float = 0.0
+    """How long its copy took to start; 0 without one."""
 
     @cached_property
     def calls(self) -> list[tuple[str, str]]:

@@ -179,10 +179,19 @@ class _Watch:
 
     def run(self) -> SeenApplication:
         services = self._services
-        if services.copy is not None:
-            await_servers(services, START_TIMEOUT_S)
+        start_s = self._await_start()
         with closing(self._drivers), prepared(services, self._description.commands["prepare"]):
-            return self._look()
+            return replace(self._look(), start_s=start_s)
+
+    def _await_start(self) -> float:
+        """Wait until the servers of a copy listen, and return how long its start has taken."""
+        services = self._services
+        if services.copy is None:
+            return 0.0
+        were_silent = await_servers(services, 0.0)
+        if were_silent and not await_servers(services, START_TIMEOUT_S):
+            return LIVE.now() - min(map(services.started_at, services.names))
+        return services.copy.start_s
 
     def _try_nodes(self) -> set[str]:
         """Find the nodes of known stores, and write to them. Return any that began meanwhile."""

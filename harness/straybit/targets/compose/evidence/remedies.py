@@ -14,10 +14,12 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.dependents import find_failed_dependent
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.full_copies import is_left_behind
+from straybit.chaos.checkers.hindrances import describe_blocked_call
 from straybit.chaos.checkers.leaders import find_handovers
 from straybit.chaos.checkers.stores import stores_by_service
-from straybit.chaos.history.advice import CauseLine, remedy_lines
+from straybit.chaos.history.advice import CauseLine, possible_cause, remedy_lines
 from straybit.chaos.history.full_copy import OUTRUN
+from straybit.chaos.history.problems import short_name
 from straybit.chaos.history.records import Diagnosis, TrialHistory
 from straybit.stores.facts import BackupFacts, KnownStore
 from straybit.stores.roles import store_in
@@ -84,8 +86,7 @@ def explain_history(
         yield from lines
 
     callers = {risk: find_failed_dependent(history, risk) for risk in risks}
-    for caller in dict.fromkeys(filter(None, callers.values())):
-        yield from explain_caller(history, caller)
+    yield from _explain_services(history, callers)
     risks = [risk for risk in risks if not callers[risk]]
 
     if history.has_restore:
@@ -132,6 +133,17 @@ def explain_history(
         yield from own_data.describe_causes(store, case.where)
         yield from case.explain([risk for risk in own_risks if not own_data.explains(risk)])
         yield from own_data.describe_exemption()
+
+
+def _explain_services(history: TrialHistory, callers: Mapping[Risk, str]) -> Iterator[str]:
+    """Name the blocked calls of those that stay down, and explain the other failed `callers`."""
+    hindrances = history.hindrances if Risk.NO_RECOVERY in callers else ()
+    blocked = {short_name(one.node): one for one in hindrances if one.hosts}
+    for hindrance in blocked.values():
+        yield possible_cause(f"{describe_blocked_call(hindrance)}.")
+    for caller in dict.fromkeys(callers.values()):
+        if caller and caller not in blocked:
+            yield from explain_caller(history, caller)
 
 
 def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | None:

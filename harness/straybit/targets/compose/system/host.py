@@ -32,6 +32,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.advised_edits import AdvisedEdits
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
+from straybit.targets.compose.evidence.hindrances import HindranceSearch
 from straybit.targets.compose.evidence.recent_logs import quote_logs
 from straybit.targets.compose.evidence.tracing import LinkTracer
 from straybit.targets.compose.network.node_names import NodeNames, container_of, node_of
@@ -67,6 +68,7 @@ class ComposeHost(TargetHost):
         self.proxy = self.links.server
         self.tracer = LinkTracer(self.links)
         self.callers = CallerWatch(services, self.links)
+        self.hindrances = HindranceSearch(services)
         self.seed = seed
         self.serials = itertools.count()
         self.s3_endpoints = S3Endpoints(

@@ -31,6 +31,7 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import InvalidTrial, TargetError, UnsupportedError
 from straybit.chaos.faults.flips import toxic_of
 from straybit.chaos.gaps import ALL_DATA, Defect, Gap
+from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
@@ -434,11 +435,18 @@ class ComposeSystem(InstrumentedSystem):
     def watch_own_data(self) -> Sequence[DataWatch]:
         """See InstrumentedSystem."""
         self.backend.writes.begin_trial()
+        self.backend.hindrances.begin_trial()
         return self.backend.own_data.watch()
 
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""
         return [self.backend.node_of(name) for name in find_dead(self._services, since)]
+
+    def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
+        """See InstrumentedSystem."""
+        with suppress(BackendError):  # without evidence, there is no excuse
+            return list(self.backend.hindrances.find(node, since))
+        return ()
 
     def quote_log(self, node: str) -> str:
         """See InstrumentedSystem."""

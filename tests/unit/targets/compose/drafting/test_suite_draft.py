@@ -169,6 +169,12 @@ def test_the_budget_allows_for_the_timers_of_the_store(program, budget_s):
     assert Drafts({}, programs={"a": "postgres", "b": program}).budget_s == budget_s
 
 
+@pytest.mark.parametrize(("start_s", "budget_s"), [(4.0, 30), (41.0, 90)])
+def test_the_budget_allows_for_the_start_of_the_application(start_s, budget_s):
+    """It has twice that time, unless a store needs more."""
+    assert Drafts({}, programs={"a": "postgres"}, start_s=start_s).budget_s == budget_s
+
+
 def test_only_a_store_that_can_fail_over_must_do_so():
     """Two members of etcd have no majority without one, and nothing promotes a plain standby."""
     assert FAILOVER in with_keys().tests

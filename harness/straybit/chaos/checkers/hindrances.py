@@ -1,0 +1,103 @@
+"""Tell a service that is slow, or that the seal has held up, from one that is broken.
+
+Each excuse needs evidence about every node that still fails. Without that, the trial fails.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.load import net_time_s
+from straybit.chaos.history.hindrances import Hindrance, HindranceKind
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.problems import Problem, ProblemKind, short_name
+from straybit.chaos.history.records import TrialHistory
+
+NOT_UP = frozenset({ProblemKind.DOWN, ProblemKind.UNHEALTHY})
+"""The problems of a node that has not finished its start. Any other one is a wrong answer."""
+MIN_LOST_SHARE = 0.25
+"""A wait that has lost less of its time had a machine that was idle for much of it."""
+SLOW_PROBE_S = 2.0
+"""A probe that fails sooner has got an error, and no timeout."""
+RECENT_ROUNDS = 3
+"""A service still answers if one of so many last rounds has passed."""
+MAX_NAMED_HOSTS = 3
+
+
+def excuse_slowness(findings: TrialFindings, limit_s: float) -> str:
+    """Return the load under which a system was still starting, or only answered slowly; or ""."""
+    history = findings.history
+    if not (load := history.load.excuse or history.load.overload):
+        return ""
+    if _is_still_starting(findings):
+        return f"{findings.recovery.failures[0].node} was still starting, and {load}"
+    if _answers_slowly(findings, limit_s):
+        return f"the system had worked again before a probe timed out, and {load}"
+    return ""
+
+
+def _is_still_starting(findings: TrialFindings) -> bool:
+    """Return whether all that fails is at work on its start, on a machine that stayed busy."""
+    history, bounds = findings.history, findings.recovery
+    starting = _nodes_with(history, HindranceKind.STARTING)
+    has_exited = any(short_name(exit.service) in starting for exit in history.exits)
+    if has_exited or not _are_not_up(bounds.failures, starting):
+        return False
+    return _was_busy(history, bounds.at_least_s, since=bounds.broken_since)
+
+
+def _answers_slowly(findings: TrialFindings, limit_s: float) -> bool:
+    """Return whether it has worked in time, and only a timeout under load has failed since."""
+    history = findings.history
+    rounds = history.rounds(TrialStage.RECOVERY)
+    if not findings.recovery.failures or all(one.failures for one in rounds[-RECENT_ROUNDS:]):
+        return False
+    since = findings.recovery.since or 0.0
+    first_good = next(one for one in rounds if not one.failures)
+    if net_time_s(history, first_good.began - since, since=since) > limit_s:
+        return False
+    for result in rounds[-1].results:
+        took_s = result.ended - result.began
+        is_timeout = took_s >= SLOW_PROBE_S and _was_busy(history, took_s, since=result.began)
+        if result.failures and not is_timeout:
+            return False
+    return True
+
+
+def _was_busy(history: TrialHistory, seconds: float, *, since: float) -> bool:
+    """Return whether the load has taken a good part of a period."""
+    return seconds - net_time_s(history, seconds, since=since) > MIN_LOST_SHARE * seconds
+
+
+def blame_seal(findings: TrialFindings) -> str:
+    """Return how the seal of the copy explains all that went wrong, or an empty string."""
+    history = findings.history
+    blocked = _nodes_with(history, HindranceKind.NEW_BLOCKED_CALL)
+    if not blocked or findings.has_wrong_data:
+        return ""
+    has_other_crash = any(short_name(node) not in blocked for node in findings.crashed)
+    if has_other_crash or not _are_not_up(findings.recovery.failures, blocked):
+        return ""
+    cause = next(one for one in history.hindrances if one.kind is HindranceKind.NEW_BLOCKED_CALL)
+    return f"{cause.node} did not come back, and {describe_blocked_call(cause)}"
+
+
+def describe_blocked_call(hindrance: Hindrance) -> str:
+    """Name the hosts, and the key that allows them. The last sentence has no full stop."""
+    hosts = ", ".join(hindrance.hosts[:MAX_NAMED_HOSTS])
+    return (
+        f"the seal of the copy has blocked the calls of {hindrance.caller} to {hosts}. "
+        "If a new container needs them, add HOST:PORT to `may_call` in x-straybit"
+    )
+
+
+def _nodes_with(history: TrialHistory, kind: HindranceKind) -> set[str]:
+    return {short_name(one.node) for one in history.hindrances if one.kind is kind}
+
+
+def _are_not_up(failures: Collection[Problem], nodes: Collection[str]) -> bool:
+    """Return whether there are failures, and each only says that one of these nodes is not up."""
+    return bool(failures) and all(
+        failure.kind in NOT_UP and short_name(failure.node) in nodes for failure in failures
+    )
