@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
+from straybit.chaos.checkers.data.own_files import describe_warnings
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.own_data import judge_own_data
-from straybit.chaos.history.own_data import FileFate, OwnDataCheck
+from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
 
 
@@ -33,5 +34,4 @@ def _may_have_lost(check: OwnDataCheck, history: TrialHistory) -> bool:
         return True
     if check.objects and any(objects.is_unused for objects in check.objects.lost):
         return True
-    folders = check.files.folders if check.files else ()
-    return any(not one.evidence and one.fate is not FileFate.REBUILT for one in folders)
+    return any(describe_warnings(check))
