@@ -16,6 +16,8 @@ from straybit.chaos.history.records import TrialHistory
 
 NOT_UP = frozenset({ProblemKind.DOWN, ProblemKind.UNHEALTHY})
 """The problems of a node that has not finished its start. Any other one is a wrong answer."""
+MAY_TIME_OUT = frozenset({ProblemKind.FAILED_REQUEST, ProblemKind.UNHEALTHY})
+"""The problems that a slow answer can cause. Data that cannot be read is none of them."""
 MIN_LOST_SHARE = 0.25
 """A wait that has lost less of its time had a machine that was idle for much of it."""
 SLOW_PROBE_S = 2.0
@@ -51,7 +53,10 @@ def _answers_slowly(findings: TrialFindings, limit_s: float) -> bool:
     """Return whether it has worked in time, and only a timeout under load has failed since."""
     history = findings.history
     rounds = history.rounds(TrialStage.RECOVERY)
-    if not findings.recovery.failures or all(one.failures for one in rounds[-RECENT_ROUNDS:]):
+    kinds = {failure.kind for failure in findings.recovery.failures}
+    if not kinds or not kinds <= MAY_TIME_OUT or findings.data_problems:
+        return False
+    if all(one.failures for one in rounds[-RECENT_ROUNDS:]):
         return False
     since = findings.recovery.since or 0.0
     first_good = next(one for one in rounds if not one.failures)
