@@ -178,7 +178,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     backend = FakeCluster()
     backend.services, backend.recognise = shop, Mock()
     backend.count_s3_servers, backend.driven = Mock(), []
-    backend.writes = Mock()
+    backend.writes, backend.hindrances = Mock(), Mock()
     backend.callers, backend.own_data = Mock(probes=lambda since: []), Mock(watch=list)
     backend.driver_probe = lambda _: None
     backend.s3_endpoints = S3Endpoints()
