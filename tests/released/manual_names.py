@@ -23,7 +23,7 @@ from straybit.cli import cli
 from straybit.pytest_plugin.with_writes import MARKER
 from straybit.stores.catalog import driver_for, known_kinds
 from straybit.stores.settings import StoreSettings
-from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.description.description import IGNORED_KEYS, Description
 
 ROOT = Path(__file__).parents[2]
 LIST = Path(__file__).with_name("names.txt")
@@ -125,6 +125,7 @@ def _other_names() -> set[str]:
             names.add(f"fixture {name}")
     names.update(_commands("command straybit", cli))
     names.update(_keys("key", Description))
+    names.update(f"key {key}" for key in IGNORED_KEYS)
     for kind in known_kinds():
         for field in msgspec.structs.fields(driver_for(kind).settings_type):
             if field.name not in StoreSettings.__struct_fields__:

@@ -61,7 +61,13 @@ if "version" in sys.argv:
 else:
     assert "config" in sys.argv
     (file,) = (word.removeprefix("--file=") for word in sys.argv if word.startswith("--file="))
-    print(json.dumps({"name": "redis", **YAML(typ="safe").load(Path(file))}))
+    model = YAML(typ="safe").load(Path(file))
+    for service in model.get("services", {}).values():
+        for index, mount in enumerate(service.get("volumes", ())):
+            source, target, *_ = mount.split(":")
+            kind = "bind" if source.startswith(".") else "volume"
+            service["volumes"][index] = {"type": kind, "source": source, "target": target}
+    print(json.dumps({"name": "redis", **model}))
 """
 """`docker compose config` for one file without variables. Like compose, it leaves `$$` as it is."""
 

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.records import TrialHistory
+from straybit.quoting.excerpts import one_line
 
 ACCEPT_KEY = "accept_gaps"
 """The key of a description that has the names of the accepted gaps."""
@@ -109,7 +110,7 @@ def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
         lines.append(f"There are {more} more gaps.")
     line = format_acceptance([*accepted, *names])
     lines.append(f"To let tests pass without that, write `{line}` in x-straybit.")
-    raise InvalidTrial(" ".join(lines))
+    raise InvalidTrial(one_line(" ".join(lines)))
 
 
 def format_acceptance(names: Iterable[str]) -> str:
