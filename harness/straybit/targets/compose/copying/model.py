@@ -86,10 +86,12 @@ class CopyModel:
         """Return the content of the file."""
         services = {name: self._service(name) for name in self.facts}
         networks = self.seal.networks
+        volumes = self._volumes(services)
+        volumes |= _name_volumes_of_hooks(services, volumes)
         return {
             "name": self.project,
             "services": services,
-            "volumes": self._volumes(services),
+            "volumes": volumes,
             "networks": {key: {"name": networks[key], "external": True} for key in networks},
             "configs": self._moved(self._contents("configs")),
             "secrets": self._contents("secrets"),
@@ -103,7 +105,7 @@ class CopyModel:
         }
 
     def _moved(self, value: Model) -> dict[str, Any]:
-        subnets = self.seal.subnets if self.seal else {}
+        subnets = self.seal.subnets
         moved: dict[str, Any] = json.loads(move_addresses(json.dumps(value), subnets))
         return moved
 
@@ -206,6 +208,21 @@ class CopyModel:
 
     def _fixed_addresses(self) -> Collection[str]:
         return list(fixed_addresses(self._moved(self.original["services"])))
+
+
+def _name_volumes_of_hooks(services: Model, volumes: Model) -> dict[str, Any]:
+    """Let each hook mount its volumes by their names, and return the entries that declare those.
+
+    Compose forgets a volume that only a hook uses, and then takes its key for the name.
+    That may be a volume of the user.
+    """
+    by_name = {}
+    hooks = (hook for service in services.values() for hook in service.get("pre_start", ()))
+    for mount in (mount for hook in hooks for mount in hook.get("volumes", ())):
+        if mount["type"] == "volume" and mount.get("source"):
+            name = mount["source"] = volumes[mount["source"]]["name"]
+            by_name[name] = {"name": name, "external": True}
+    return by_name
 
 
 def networks_of(service: Model) -> list[str]:

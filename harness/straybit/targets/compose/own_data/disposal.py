@@ -163,7 +163,7 @@ class Disposal:
             return Question()
         if collection in trace.weeded:
             return housekeeping
-        return Ruling(evidence="and an orderly restart deletes no such file")
+        return Ruling(evidence="and nothing shows that to be housekeeping")
 
     # -- what the rules ask ------------------------------------------------------------------------
 
