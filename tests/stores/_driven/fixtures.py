@@ -4,6 +4,8 @@ from contextlib import ExitStack, closing, nullcontext
 
 import pytest
 
+from straybit.chaos.checkers.own_data import judge_own_data
+from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.chaos.workload.connections.room import Room
 from straybit.stores.catalog import driver_for
 from straybit.stores.node import StoreNode
@@ -43,14 +45,37 @@ class Driven:
 
     def watch(self):
         """Read the user's data. Return a function that tells the change of each dataset by name."""
-        watch = OwnDataWatch(
+        watch = self._new_watch()
+        return lambda: {one.dataset.name: one for one in watch.compare(away=(), only=None).changes}
+
+    def begin_trial(self, *, has_restarted=True):
+        """Read the user's data beside an application whose requests cannot be read.
+
+        Return a function that tells the harm by dataset, as after a power failure.
+        """
+        self.node.incarnation = int
+        watch = self._new_watch(find_started=lambda: ("web",))
+        if has_restarted:
+            self.node.incarnation = object
+        crash = FaultPeriod(name="Reboot()", description="a reboot", kind="Reboot", began=0.0)
+
+        def judge():
+            check = watch.compare(away=(), only=None)
+            assert [one.why_unread for one in check.changes if one.why_unread] == []
+            harms = judge_own_data(check, TrialHistory(budgets={}, faults=[crash]))
+            return {harm.dataset.name: harm.excuse or harm.predicate for harm in harms}
+
+        return judge
+
+    def _new_watch(self, **options):
+        return OwnDataWatch(
             self.survey(),
             self.node.run,
             connect=lambda *_: self._new_driver(),
-            item_noun="item",
+            item_noun=self._driver_type.item_noun,
             find_writer=lambda: "a test",
+            **options,
         )
-        return lambda: {one.dataset.name: one for one in watch.compare(away=(), only=None).changes}
 
     def connect(self):
         """Return a driver as the workloads get it."""

@@ -8,8 +8,8 @@ from straybit.stores.catalog import facts_for
 pytestmark = pytest.mark.fetched
 
 
-def test_a_watch_samples_and_counts(driven):
-    """The count finds a row that is missing outside the sample. Names stay text."""
+def test_a_watch_compares_all_rows(driven):
+    """The sums find the rows that differ outside the sample. Names stay text."""
     store = driven(servers.mariadb(), kind="mariadb")
     ask = store.probe.ask
     table = "shop.`a``b; %s'`"
@@ -18,12 +18,12 @@ def test_a_watch_samples_and_counts(driven):
     ask(f"INSERT INTO {table} (name, place) SELECT seq, point(1, 2) FROM shop.seq_1_to_6000")
     compare = store.watch()
 
-    ask(f"UPDATE {table} SET value = '' WHERE name = 7")
+    ask(f"UPDATE {table} SET value = '' WHERE name = 5500")
     ask(f"DELETE FROM {table} WHERE name IN (1, 6000)")
 
     (change,) = compare().values()
-    assert (change.size, change.sampled, change.was_written) == (6000, 5000, False)
-    assert (change.changed, change.missing, change.shrunk_by) == (1, 1, 2)
+    assert (change.compared, change.is_sample, change.was_written) == (6000, False, False)
+    assert (change.changed, change.missing, change.shrunk_by) == (1, 2, 2)
 
 
 def test_a_table_of_myisam_is_fragile_and_has_a_remedy(driven):

@@ -58,20 +58,23 @@ def judge(before, *later, dataset=TABLE, **facts):
         (rows(ONE, Item("twO", 1)), {}, "wrong data"),
         (rows(ONE, Item("three", 2)), ALONE, ""),
         (rows(ONE), ALONE, "lost old data"),
-        (rows(ONE), {}, "cannot tell"),
-        (rows(ONE), {**ALONE, "has_restarted": False}, "cannot tell"),
-        (rows(ONE, other_writer="a TTL"), ALONE, "cannot tell"),
-        (rows(ONE, None, TWO), ALONE, "cannot tell"),
+        (rows(ONE), {}, "lost old data"),
+        (rows(ONE), {"test_writer": "a command of the test"}, "cannot tell"),
+        (rows(ONE), {"away": ("c",)}, "cannot tell"),
+        (rows(ONE), {"has_restarted": False}, ""),
+        (rows(ONE, other_writer="a TTL"), ALONE, ""),
+        (rows(ONE, None, TWO), {}, ""),
         (rows(ONE, EXPIRING), ALONE, ""),
         (GONE, ALONE, "lost old data"),
-        (GONE, {}, "cannot tell"),
+        (GONE, {}, "lost old data"),
+        (GONE, {**ALONE, "has_restarted": False}, "lost old data"),
         (BROKEN, {}, "no recovery"),
         (BROKEN, {"away": ("c",)}, "cannot tell"),
         (SILENT, ALONE, ""),
     ],
 )
 def test_a_change_of_all_copies(after, facts, verdict):
-    """It is harm if no client can have made it."""
+    """It is harm unless something explains it. This store counts no edits."""
     assert judge([WHOLE, WHOLE], [after, after], **facts) == verdict
 
 
@@ -104,7 +107,7 @@ def test_volatile_data_is_lost_even_if_the_application_refills_it():
     """A clean stop keeps an unlogged table, so that its lifetime goes on."""
     before = [rows(ONE, is_volatile=True, lifetime=1)]
     assert judge(before, [rows(Item("one", 2), lifetime=2)]) == "lost old data"
-    assert judge(before, [rows(lifetime=1)]) == "cannot tell"
+    assert judge(before, [rows(lifetime=1, other_writer="a consumer")]) == ""
     assert (
         judge(before, [GONE], dataset=Dataset("queue", "jobs", "is transient")) == "lost old data"
     )

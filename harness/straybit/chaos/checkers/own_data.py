@@ -1,10 +1,9 @@
 """Decide whether a change of the user's own data is harm.
 
 Theory of operation.
-straybit does not see the application's writes, so a difference alone proves nothing.
-Each rule names a difference that no client can have caused. The last rule takes any other one,
-which is harm only if a node has restarted, and nobody else could write.
-Beside an application whose statements are known, it is enough that none of those explains it.
+The first rules name the differences that no client can have caused, and the wipe of a start.
+The last rule takes any other loss, which is harm unless there is evidence that explains it:
+an expiry, a consumer, a request, the server's count of deletions, or the same without a fault.
 A file is lost in many harmless ways, so that is harm only with evidence that the file is data.
 """
 
@@ -17,7 +16,6 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.checkers.stores import nodes_of, service_of_node
 from straybit.chaos.history.own_data import (
-    ApplicationActivity,
     DatasetChange,
     FileFate,
     FolderChange,
@@ -33,6 +31,7 @@ MIN_DIVERGENCE_S = 2.0
 """Copies that differ for a shorter time may only lag."""
 MIN_RESTING_ITEMS = 20
 """Fewer than these may differ after a good restore, if somebody else keeps changing a dataset."""
+CRASHES = frozenset({"Kill", "PowerLoss", "Reboot"})
 
 
 @dataclass(frozen=True)
@@ -49,6 +48,8 @@ class DatasetHarm:
     wipe: Wipe | None = None
     place: Place | None = None
     """Where it was, if that does not survive."""
+    is_gap: bool = False
+    """Whether its `excuse` is no evidence either, so that the test has no verdict."""
 
     def __str__(self) -> str:
         return f"your {self.dataset.kind} {self.dataset.name} {self.predicate}"
@@ -138,7 +139,7 @@ class _Rules:
             self._corrupt,
             self._unserved,
             self._diverged,
-            self._changed,
+            self._unexplained,
         ]
 
     def _harm(
@@ -158,7 +159,7 @@ class _Rules:
             return f"has lost {change.shrunk_by:,} of {self._items(change.size)}"
         if change.size is None and change.shrunk_by > change.missing:
             return f"has lost at least {self._items(change.shrunk_by)}"
-        return f"has lost {change.missing:,} of the {self._items(change.sampled)} compared"
+        return f"has lost {change.missing:,} of the {self._items(change.compared)} compared"
 
     @property
     def _why_incomplete(self) -> str:
@@ -215,36 +216,48 @@ class _Rules:
     @property
     def _lacks_old_items(self) -> bool:
         change = self.change
-        return bool(change.is_gone or change.same_values < change.sampled or change.shrunk_by)
+        return change.has_loss or change.same_values < change.sampled
 
     def _describe_all_lost(self) -> str:
         """New items may have taken the keys of the old ones."""
         change = self.change
-        if change.is_gone or change.same_values == change.sampled:
+        if change.is_gone or not change.sampled:
             return self._describe_loss()
-        if change.size and not change.same_values:
-            return f"has lost the {self._items(change.size)} it had"
-        lost = change.sampled - change.same_values
-        return f"has lost {lost:,} of the {self._items(change.sampled)} compared"
+        if change.is_emptied or (not change.same_values and change.sampled >= change.held):
+            return f"has lost the {self._items(change.held)} it had"
+        if change.lost:
+            return self._describe_loss()
+        lost = max(change.changed, change.sampled - change.same_values)
+        return f"has lost {lost:,} of the {self._items(change.compared)} compared"
+
+    @property
+    def _started(self) -> tuple[str, ...]:
+        return self.check.application.started if self.check.application else ()
+
+    @property
+    def _is_refilled(self) -> bool:
+        """A table that had only grown is refilled by its users, and not by a start."""
+        change = self.change
+        has_as_many = (change.size_after or 0) >= change.held
+        return has_as_many and not (change.is_gone or (change.only_grew and change.is_emptied))
 
     def _wiped(self) -> DatasetHarm | None:
         """Only a start counts. What the application does while it runs is its own business."""
-        change, application = self.change, self.check.application
-        if application is None or not application.started or not change.size:
-            return None
-        if not self._lacks_old_items:
+        change = self.change
+        if not (self._started and change.held and self._lacks_old_items):
             return None
         loss = self._describe_all_lost()
-        is_refilled = (change.size_after or 0) >= change.size
-        if is_refilled and (change.same_values or not change.only_grew):
+        if self._is_refilled:
             is_suspect = (change.wipe or change.was_replaced) and not change.same_values
+            if not is_suspect or change.is_routine:
+                return None
             excuse = "a start has wiped it, and it has as many other rows now"
-            return self._harm(Risk.LOST_OLD_DATA, loss, excuse=excuse) if is_suspect else None
+            return self._harm(Risk.LOST_OLD_DATA, loss, excuse=excuse)
         if was_left_behind(self.check, self.history):
             return self._harm(Risk.LOST_OLD_DATA, loss, may_pass=False)
-        return self._blame_start(loss, application)
+        return self._blame_start(loss)
 
-    def _blame_start(self, loss: str, application: ApplicationActivity) -> DatasetHarm | None:
+    def _blame_start(self, loss: str) -> DatasetHarm | None:
         change = self.change
         if change.is_inherited:
             loss += " in your own application"
@@ -252,20 +265,13 @@ class _Rules:
             predicate = f"{loss}: at its start, {wipe.service} sends `{wipe.statement}`"
             return replace(self._harm(Risk.LOST_OLD_DATA, predicate), wipe=wipe)
 
-        if not (sign := self._describe_sign_of_wipe()):
+        if not change.is_emptied or change.is_routine or self._is_work_of_server:
             return None
-        starters = " or ".join(application.started)
-        return self._harm(Risk.LOST_OLD_DATA, f"{loss} after the start of {starters}{sign}")
-
-    def _describe_sign_of_wipe(self) -> str:
-        """Without one, a table that is empty now may be a queue."""
-        change = self.change
-        if change.is_gone:
-            return "" if change.is_explained else ", which no request explains"
-        if change.was_replaced and not change.same_values:
-            return ", and is no longer the same table"
-        has_lost_rows = change.shrunk_by or not change.same_values
-        return ", although it had only grown" if change.only_grew and has_lost_rows else ""
+        loss += f" after the start of {' or '.join(self._started)}"
+        if change.was_replaced:
+            loss += f", and is no longer the same {change.dataset.kind}"
+            return self._harm(Risk.LOST_OLD_DATA, loss)
+        return None if change.is_explained else self._blame_nobody(Risk.LOST_OLD_DATA, loss)
 
     def _emptied(self) -> DatasetHarm | None:
         """The application may have filled it again, or may yet declare an empty one again."""
@@ -320,34 +326,49 @@ class _Rules:
             return "the cluster had not recovered"
         return self._why_incomplete
 
-    def _changed(self) -> DatasetHarm | None:
-        change, check = self.change, self.check
-        if change.is_gone or change.missing or change.shrunk_by:
+    def _unexplained(self) -> DatasetHarm | None:
+        change = self.change
+        if not change.has_loss or self._has_explanation():
+            return None
+        if change.is_gone or change.lost:
             risk, predicate = Risk.LOST_OLD_DATA, self._describe_loss()
-        elif change.changed:
-            risk, predicate = Risk.WRONG_DATA, f"has other values in {self._items(change.changed)}"
         else:
-            return None
-        if check.application is not None:
-            return self._unexplained(risk, predicate, check.application)
-        writer = check.other_writer or change.other_writer
-        if not writer and any(other.was_written for other in check.changes):
-            writer = "a client that wrote during the trial"
-        if writer:
-            return self._harm(risk, predicate, excuse=f"{writer} may have done that")
-        return self._harm(risk, predicate, excuse=self._why_no_fault or self._why_incomplete)
+            risk, predicate = Risk.WRONG_DATA, f"has other values in {self._items(change.changed)}"
+        if excuse := self._why_incomplete:
+            return self._harm(risk, predicate, excuse=excuse)
+        return self._blame_nobody(risk, predicate)
 
-    def _unexplained(
-        self, risk: Risk, predicate: str, application: ApplicationActivity
-    ) -> DatasetHarm | None:
+    def _blame_nobody(self, risk: Risk, predicate: str) -> DatasetHarm:
+        if writer := self.check.test_writer:
+            excuse = f"{writer} may have done that"
+            return replace(self._harm(risk, predicate, excuse=excuse, may_pass=True), is_gap=True)
+        return self._harm(risk, f"{predicate}, which nothing explains")
+
+    @property
+    def _is_work_of_server(self) -> bool:
+        return bool(self.change.other_writer) and not self.change.is_gone
+
+    def _has_explanation(self) -> bool:
+        change = self.change
+        if change.is_explained or change.is_counted or change.is_inherited:
+            return True
+        if self._is_work_of_server:
+            return True
+        if self._started and change.is_emptied:
+            return self._is_refilled
+        return change.is_counted is None and self._is_work_of_client()
+
+    def _is_work_of_client(self) -> bool:
+        """Decide for a store that counts no edits."""
         change, check = self.change, self.check
-        has_only_moved = change.is_sample and change.was_written and not change.shrunk_by
-        if change.is_explained or change.is_inherited or has_only_moved:
-            return None
-        if application.why_unread:
-            is_usual = risk is Risk.WRONG_DATA or not (check.has_restarted or application.started)
-            return None if is_usual else self._harm(risk, predicate, excuse=application.why_unread)
-        if writer := check.other_writer or change.other_writer:
-            return self._harm(risk, predicate, excuse=f"{writer} may have done that")
-        excuse = self._why_no_fault or self._why_incomplete
-        return self._harm(risk, f"{predicate}, which no request explains", excuse=excuse)
+        if not check.has_restarted:  # only a restart makes a node read old data again
+            return bool(check.other_writer) or not change.is_emptied
+        are_requests_read = check.application is not None and not check.application.why_unread
+        if are_requests_read or change.is_gone or not check.other_writer:
+            return False
+        if not change.lost or change.size_after == change.held:  # it has updated or replaced them
+            return True
+        if change.is_emptied:
+            return False
+        has_crashed = any(period.kind in CRASHES for period in self.history.periods)
+        return change.has_kept_newer or (bool(self._started) and not has_crashed)

@@ -8,6 +8,9 @@ import msgspec
 
 from straybit.chaos.history.survey import Dataset
 
+EMPTIED_SHARE = 0.9
+"""In a dataset that is only counted or summed, a few new items hide the loss of old ones."""
+
 
 class Place(StrEnum):
     """Where a file is. Only a `MOUNT` survives `down` and `up`."""
@@ -44,13 +47,16 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     size: int | None = None
     """How many items it had, if they were counted."""
     sampled: int = 0
-    """How many were compared. `kept` to `corrupt` count among those."""
+    """How many were compared one by one."""
+    summed: int = 0
+    """How many were compared through the sums of their hashes, in a large dataset."""
     is_sample: bool = False
-    """Whether it has others."""
+    """Whether others were not compared, or only in part."""
 
     kept: int = 0
-    """Unchanged on some copy."""
+    """Those of `sampled` that are unchanged on some copy."""
     missing: int = 0
+    """In a large dataset, this and the next two are lower bounds."""
     changed: int = 0
     """With another value, in a store that does not tell whether they were written."""
     corrupt: int = 0
@@ -80,7 +86,6 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     why_unread: str = ""
     """Why some copy was not compared. Unlike `errors`, that says nothing about the data."""
 
-    # The others matter only beside an application; see `OwnDataCheck.application`.
     size_after: int | None = None
     """How many items it had at the first read after the recovery."""
     same_values: int = 0
@@ -89,8 +94,16 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     """Whether its store says that it is no longer the same, as after DROP or TRUNCATE."""
     wipe: Wipe | None = None
     """What a service has sent after its start, and does not send routinely."""
+    expired: int = 0
+    """How many of its rows had a time of expiry that has passed."""
+    is_routine: bool = False
+    """Whether expiries, consumers, or what it loses without a fault account for its loss."""
     is_explained: bool = False
-    """Whether the application has sent any request that may delete or change its items."""
+    """Like `is_routine`, but together with the requests that straybit has read."""
+    is_counted: bool | None = None
+    """Like `is_explained`, but together with the server's counts of edits. None without those."""
+    has_kept_newer: bool = False
+    """Whether an item has stayed that is newer than a lost one, so that nothing went back."""
     only_grew: bool = False
     """Whether it had been seen to grow without a fault, and never to lose an item."""
     is_inherited: bool = False
@@ -104,6 +117,31 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     def has_loss(self) -> bool:
         """Whether anything that it had is missing, or has another value."""
         return bool(self.is_gone or self.missing or self.shrunk_by or self.changed)
+
+    @property
+    def compared(self) -> int:
+        """How many items were compared in any way."""
+        return max(self.sampled, self.summed)
+
+    @property
+    def held(self) -> int:
+        """How many items it is known to have had."""
+        return self.size or self.compared
+
+    @property
+    def lost(self) -> int:
+        """How many items are known to be missing."""
+        return max(self.missing, self.shrunk_by)
+
+    @property
+    def is_emptied(self) -> bool:
+        """Whether none of its old items has stayed. It may have new ones."""
+        if self.is_gone:
+            return True
+        if self.same_values or not self.has_loss:
+            return False
+        is_known_by_item = self.sampled >= self.held
+        return is_known_by_item or self.lost + self.changed >= EMPTIED_SHARE * self.held
 
 
 class FileFate(StrEnum):
@@ -181,8 +219,12 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     changes: tuple[DatasetChange, ...] = ()
     omissions: tuple[str, ...] = ()
     """A phrase for each reason why other datasets were not read."""
+    is_incomplete: bool = False
+    """Whether a limit of straybit is among those reasons."""
     other_writer: str = ""
     """Who else could write to the store, such as `the service web`."""
+    test_writer: str = ""
+    """How the test itself could, such as `a command of the test`."""
     has_restarted: bool = False
     """Whether any of its nodes has."""
     away: tuple[str, ...] = ()
@@ -193,7 +235,7 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     """The one whose container has the data, unless that is in a store."""
     files: FileCheck | None = None
     application: ApplicationActivity | None = None
-    """Only if the description has `own_data`, and the datasets are tables."""
+    """None for files, and in the histories of earlier versions."""
     is_restored: bool = False
     """Whether the data was lost in a disaster, and this is about its restore."""
     objects: ObjectCheck | None = None

@@ -14,6 +14,11 @@ from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.protocol import Audit
 
 INTERVAL_S = 0.3
+EXPLANATION_S = 11.0
+"""How long a loss beside other clients may lack an explanation.
+
+PostgreSQL publishes the counts of an idle session only after 10 s.
+"""
 
 
 def audit_own_data(observer: Observer, audit: Audit, deadline: Deadline) -> None:
@@ -42,6 +47,8 @@ class _OwnDataAudit:
         deadlines = [self.observer.deadline(MIN_DIVERGENCE_S)]
         if self.audit.has_recovered:
             deadlines.append(deadline)
+            if check.other_writer:
+                deadlines.append(self.observer.deadline(EXPLANATION_S))
         retried = {change.dataset.name for change in check.changes if change.why_unread}
         is_late = False
         while not is_late and (pending := self._pending(check) | retried):
@@ -58,7 +65,7 @@ class _OwnDataAudit:
     def _compare(self, only: set[str] | None) -> OwnDataCheck:
         began = self.observer.subject.clock.now()
         check = self.watch.compare(away=self.audit.down, only=only)
-        writer = "a command of the test" if self.observer.has_run_command() else check.other_writer
+        writer = "a command of the test" if self.observer.has_run_command() else check.test_writer
         return msgspec.structs.replace(
-            check, other_writer=writer, has_recovered=self.audit.has_recovered, read_at=began
+            check, test_writer=writer, has_recovered=self.audit.has_recovered, read_at=began
         )

@@ -15,6 +15,7 @@ from straybit.stores.own_data.contents import (
     Parts,
     Sample,
     digest_of,
+    order_by_version,
 )
 from straybit.stores.surveyor import OWN_PREFIX
 
@@ -28,4 +29,6 @@ def read_keys(get: Callable[[str], Any], sample: Sample) -> Parts:
         for pair in get(f"kv/{quote(key)}?stale"):
             item = Item(digest_of((pair["Value"] or "").encode()), pair["ModifyIndex"])
             items[key] = EXPIRING if pair.get("Session") else item
-    return {UNSHARDED: Contents(items=items, is_sample=len(chosen) < len(keys))}
+    is_sample = len(chosen) < len(keys)
+    contents = Contents(items=order_by_version(items), is_sample=is_sample, is_ordered=True)
+    return {UNSHARDED: contents}

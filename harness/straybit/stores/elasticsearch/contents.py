@@ -46,12 +46,16 @@ def read_index(ask: _Ask, dataset: Dataset, sample: Sample, *, node_id: str) -> 
         if shard not in sample.keys:
             sample.keys.setdefault(shard, _choose(ask, f"{index}/_search", shard, count))
         addresses = sample.keys[shard]
-        parts[shard] = Contents(
-            items=dict(_read_documents(ask, index, addresses)),
-            is_sample=len(addresses) == count,
-            other_writer="a lifecycle policy",  # OpenSearch keeps those apart from the index
-        )
+        documents = sorted(_read_documents(ask, index, addresses), key=_sequence_number)
+        is_sample = len(addresses) == count
+        parts[shard] = Contents(items=dict(documents), is_sample=is_sample, is_ordered=True)
     return parts
+
+
+def _sequence_number(document: tuple[str, Item]) -> int:
+    version = document[1].version
+    assert isinstance(version, tuple)
+    return int(version[0])
 
 
 def _choose(ask: _Ask, path: str, shard: str, count: int) -> list[dict[str, str]]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from straybit.stores.etcd.survey import OTHER_KEYS
+from straybit.stores.own_data.buckets import Buckets, add_up
 from straybit.stores.own_data.contents import (
     EXPIRING,
     MAX_SAMPLE_BYTES,
@@ -16,6 +17,7 @@ from straybit.stores.own_data.contents import (
     Parts,
     Sample,
     digest_of,
+    order_by_version,
 )
 
 PAGE_KEYS = 200
@@ -27,14 +29,23 @@ def read_keys(ask: _Ask, sample: Sample) -> Parts:
     """Read the first keys. One with a lease may expire."""
     items: dict[str, Item] = {}
     read_bytes = 0
+    is_sample = False
     for pair in _pairs(ask, min(PAGE_KEYS, sample.max_items)):
-        if len(items) >= sample.max_items or read_bytes > MAX_SAMPLE_BYTES:
-            return {UNSHARDED: Contents(items=items, is_sample=True)}
+        if is_sample := len(items) >= sample.max_items or read_bytes > MAX_SAMPLE_BYTES:
+            break
         value = pair.get("value", "").encode()
         read_bytes += len(value)
         item = Item(digest_of(value), pair.get("mod_revision"))
         items[pair["key"]] = EXPIRING if int(pair.get("lease", 0)) else item
-    return {UNSHARDED: Contents(items=items)}
+    contents = Contents(items=order_by_version(items), is_sample=is_sample, is_ordered=True)
+    return {UNSHARDED: contents}
+
+
+def summarize_keys(ask: _Ask, *, count: int, timeout_s: float) -> Buckets:
+    """See `Summarizer`."""
+    lasting = (pair for pair in _pairs(ask, PAGE_KEYS) if not int(pair.get("lease", 0)))
+    pairs = ((pair["key"].encode(), pair.get("value", "").encode()) for pair in lasting)
+    return add_up(pairs, count=count, timeout_s=timeout_s)
 
 
 def _pairs(ask: _Ask, page_size: int) -> Iterator[Mapping[str, Any]]:

@@ -16,14 +16,15 @@ from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.capabilities import BackupPlanner, BackupStressor, LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.etcd.backup import backup_values
-from straybit.stores.etcd.contents import read_keys
+from straybit.stores.etcd.contents import read_keys, summarize_keys
 from straybit.stores.etcd.survey import EtcdSurveyor
 from straybit.stores.http import HttpDriver, HttpReply, StatusError, exchange
 from straybit.stores.keys import ABSENT_KEY, BATCH, ranges_of
+from straybit.stores.own_data.buckets import Buckets
 from straybit.stores.own_data.contents import (
-    DatasetReader,
     Parts,
     Sample,
+    Summarizer,
 )
 from straybit.stores.references import LoginSource
 from straybit.stores.settings import StoreSettings
@@ -50,7 +51,7 @@ class EtcdSettings(StoreSettings, frozen=True, kw_only=True):
     }
 
 
-class EtcdDriver(HttpDriver[EtcdSettings], LogDriver, BackupPlanner, BackupStressor, DatasetReader):
+class EtcdDriver(HttpDriver[EtcdSettings], LogDriver, BackupPlanner, BackupStressor, Summarizer):
     """Each member takes writes, and passes them on to the leader."""
 
     settings_type = EtcdSettings
@@ -150,6 +151,12 @@ class EtcdDriver(HttpDriver[EtcdSettings], LogDriver, BackupPlanner, BackupStres
     def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
         """See DatasetReader."""
         return read_keys(self.ask, sample)
+
+    def summarize(
+        self, dataset: Dataset, sample: Sample, *, count: int, timeout_s: float
+    ) -> Buckets:
+        """See Summarizer."""
+        return summarize_keys(self.ask, count=count, timeout_s=timeout_s)
 
     def surveyor(self) -> EtcdSurveyor:
         """See Driver."""

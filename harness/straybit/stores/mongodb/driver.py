@@ -18,12 +18,16 @@ from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerE
 from straybit.stores.keys import KeyDriver, batches_of
 from straybit.stores.listeners import Listener
 from straybit.stores.mongodb.backup import backup_values
-from straybit.stores.mongodb.contents import read_collection
+from straybit.stores.mongodb.contents import count_edits, read_collection, summarize_collection
 from straybit.stores.mongodb.objects import list_objects
 from straybit.stores.mongodb.survey import MongodbSurveyor
+from straybit.stores.own_data.buckets import Buckets
 from straybit.stores.own_data.contents import (
+    EditCounter,
+    Edits,
     Parts,
     Sample,
+    Summarizer,
 )
 from straybit.stores.own_data.objects import Inventory, ObjectReader
 from straybit.stores.references import LoginSource
@@ -86,6 +90,8 @@ class MongodbDriver(
     BackupPlanner,
     BackupStressor,
     ObjectReader,
+    Summarizer,
+    EditCounter,
 ):
     """Each client talks to one member, and so needs none of the names that the members announce."""
 
@@ -303,6 +309,18 @@ class MongodbDriver(
         """See DatasetReader."""
         with self._request() as client:
             return read_collection(client, dataset, sample)
+
+    def summarize(
+        self, dataset: Dataset, sample: Sample, *, count: int, timeout_s: float
+    ) -> Buckets:
+        """See Summarizer."""
+        with self._request() as client:
+            return summarize_collection(client, dataset, count=count, timeout_s=timeout_s)
+
+    def count_edits(self, dataset: Dataset) -> Edits:
+        """See EditCounter."""
+        with self._request() as client:
+            return count_edits(client, dataset)
 
     def list_objects(self) -> Inventory:
         """See ObjectReader."""

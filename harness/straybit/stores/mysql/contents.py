@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
 
 from straybit.chaos.history.survey import Dataset
+from straybit.chaos.workload.connections.connection import RefusedError
+from straybit.stores.own_data.buckets import Bucket, Buckets
 from straybit.stores.own_data.contents import (
+    MANY,
     MAX_FOUND_TEXTS,
     MAX_TEXT_LENGTH,
     MAX_TEXT_ROWS,
     UNSHARDED,
     Contents,
+    Edits,
     FoundText,
     Item,
     MissingDatasetError,
@@ -20,24 +26,52 @@ from straybit.stores.own_data.contents import (
     Sample,
     number_duplicates,
 )
+from straybit.stores.own_data.expiry import Expiries, names_expiry, select_expiries
 from straybit.stores.sql import NoTableError
 
 _LOCAL_ENGINES = frozenset({"INNODB", "MYISAM", "ARIA", "MEMORY", "ROCKSDB", "ARCHIVE", "CSV"})
 """With any other one, such as FEDERATED, a read may go to another server."""
 # The client gives up first, so that a lock does not look like damage.
 _SESSION = "SET SESSION lock_wait_timeout = 8, time_zone = '+00:00'"
-_EVENTS = "SELECT 1 FROM information_schema.events WHERE status = 'ENABLED' LIMIT 1"
-_HIDDEN_WRITERS = {
-    "a foreign key": """referential_constraints WHERE constraint_schema = {schema}
-        AND table_name = {table} AND concat(delete_rule, update_rule) REGEXP 'CASCADE|SET'""",
-    "a trigger": "triggers WHERE trigger_schema = {schema}",
-    "a procedure": "routines WHERE routine_schema = {schema}",
-    "a view": "views WHERE table_schema = {schema}",
-    "a scheduled event": "events WHERE status = 'ENABLED'",
-}
+_SESSION += " /*!80003 , information_schema_stats_expiry = 0 */"  # MariaDB ignores that
+_EVENT = """events WHERE status = 'ENABLED' AND event_schema = {schema}
+    AND locate({table}, cast(event_definition AS binary))"""
+_CASCADE = """referential_constraints WHERE constraint_schema = {schema}
+    AND table_name = {table} AND concat(delete_rule, update_rule) REGEXP 'CASCADE|SET'"""
+_HIDDEN_WRITERS = (
+    _CASCADE,
+    """triggers WHERE trigger_schema = {schema}
+        AND locate({table}, cast(action_statement AS binary))""",
+    """routines WHERE routine_schema = {schema}
+        AND locate({table}, cast(routine_definition AS binary))""",
+    "views WHERE table_schema = {schema} AND locate({table}, cast(view_definition AS binary))",
+)
+_TIMES = """
+SELECT create_time AS created, unix_timestamp() - unix_timestamp(update_time) AS idle_s
+FROM information_schema.tables WHERE table_schema = {schema} AND table_name = {table}
+"""
+_INNODB_VIEW = """
+SELECT table_name AS name FROM information_schema.tables WHERE table_schema = 'information_schema'
+    AND table_name IN ('INNODB_TABLES', 'INNODB_SYS_TABLES')
+"""
+_STATUS = """
+SHOW GLOBAL STATUS WHERE variable_name
+    REGEXP '^(Uptime|Handler_(delete|update)|Com_(delete|replace|drop|rename|alter).*)$'
+"""
+_DELETIONS = ("com_delete", "com_delete_multi", "com_replace", "com_replace_select")
+_DROPS = ("com_drop_table", "com_drop_db", "com_rename_table")
+_NUMBER_TYPES = re.compile("(big)?int|double|decimal")
+_TIME_TYPES = re.compile("date|timestamp")
 _TEXT_TYPES = re.compile("char|text|json|uuid|varbinary")
 
 _Records = Callable[[str], Sequence[Mapping[str, Any]]]
+
+
+class _Table(NamedTuple):
+    sql_name: str
+    key: Sequence[str]
+    types: Mapping[str, str]
+    """That of each stored column, by its name in SQL."""
 
 
 def read_table(records: _Records, dataset: Dataset, sample: Sample) -> Parts:
@@ -46,6 +80,45 @@ def read_table(records: _Records, dataset: Dataset, sample: Sample) -> Parts:
         return {UNSHARDED: _read_rows(records, dataset, sample)}
     except NoTableError:
         raise MissingDatasetError from None
+
+
+def summarize_table(
+    records: _Records, dataset: Dataset, *, count: int, timeout_s: float
+) -> Buckets:
+    """See `Summarizer`. Each flavour ignores the other's time limit."""
+    limit_s = round(timeout_s + 3)
+    try:
+        table = _find_table(records, dataset)
+        key, value = _checksum(table.key or [*table.types]), _checksum([*table.types])
+        rows = records(f"""
+            /*M! SET STATEMENT max_statement_time = {limit_s} FOR */
+            SELECT /*+ MAX_EXECUTION_TIME({limit_s * 1000}) */ mod({key}, {count}) AS number,
+                count(*) AS size, sum({key}) AS names, sum({value}) AS contents
+            FROM {table.sql_name} t GROUP BY 1
+        """)
+    except NoTableError:
+        raise MissingDatasetError from None
+    return {
+        int(row["number"]): Bucket(row["size"], int(row["names"]), int(row["contents"]))
+        for row in rows
+    }
+
+
+def count_edits(records: _Records, dataset: Dataset) -> Edits:
+    """See `EditCounter`. The server counts for all tables together, and no rows of a cascade.
+
+    So its counts hold only for a table that has been written since its start.
+    """
+    records(_SESSION)
+    status = Counter({row["Variable_name"].lower(): int(row["Value"]) for row in records(_STATUS)})
+    alterations = status["com_alter_table"]
+    edits = Edits(updated=alterations * MANY, drops=sum(status[name] for name in _DROPS))
+    times = records(_fill(_TIMES, dataset))
+    if not times or times[0]["idle_s"] is None or times[0]["idle_s"] > status["uptime"]:
+        return edits
+    removed = status["handler_delete"] if any(status[name] for name in _DELETIONS) else 0
+    scale = MANY if _exists(records, _CASCADE, dataset) else 1
+    return edits.plus(Edits(removed=removed * scale, updated=status["handler_update"] * scale))
 
 
 def read_texts(records: _Records, dataset: Dataset) -> Iterator[str]:
@@ -84,27 +157,37 @@ def _texts_in(rows: Sequence[Mapping[str, Any]]) -> Iterator[str]:
             yield value.decode(errors="replace") if isinstance(value, bytes) else str(value)
 
 
-def find_hidden_writer(records: _Records, dataset: Dataset) -> str:
+def has_hidden_writer(records: _Records, dataset: Dataset) -> bool:
     """See `TableReader`."""
+    return any(_exists(records, source, dataset) for source in _HIDDEN_WRITERS)
+
+
+def _exists(records: _Records, source: str, dataset: Dataset) -> bool:
+    return bool(records(f"SELECT 1 FROM information_schema.{_fill(source, dataset)} LIMIT 1"))
+
+
+def _fill(template: str, dataset: Dataset) -> str:
     schema, table = (f"x'{name.encode().hex()}'" for name in dataset.path)
-    for writer, template in _HIDDEN_WRITERS.items():
-        source = template.format(schema=schema, table=table)
-        if records(f"SELECT 1 FROM information_schema.{source} LIMIT 1"):
-            return writer
-    return ""
+    return template.format(schema=schema, table=table)
 
 
-def _read_rows(records: _Records, dataset: Dataset, sample: Sample) -> Contents:
+def _find_table(records: _Records, dataset: Dataset) -> _Table:
     if (engine := dataset.settings["engine"]).upper() not in _LOCAL_ENGINES:
         raise OSError(f"straybit reads no table with the engine {engine}")
     records(_SESSION)
     table = ".".join(map(_name, dataset.path))
     indexed = records(f"SHOW INDEX FROM {table} WHERE Key_name = 'PRIMARY'")
-    key = [f"t.{_name(column['Column_name'])}" for column in indexed]
     stored = records(f"SHOW COLUMNS FROM {table} WHERE Extra NOT LIKE '%VIRTUAL%'")
-    columns = [f"t.{_name(column['Field'])}" for column in stored]
+    return _Table(
+        table,
+        key=[f"t.{_name(column['Column_name'])}" for column in indexed],
+        types={f"t.{_name(column['Field'])}": str(column["Type"]) for column in stored},
+    )
 
-    hashes = f"{_hash(key or columns)} AS name, {_hash(columns)} AS value"
+
+def _read_rows(records: _Records, dataset: Dataset, sample: Sample) -> Contents:
+    table, key, types = described = _find_table(records, dataset)
+    hashes = f"{_hash(key or [*types])} AS name, {_hash([*types])} AS value"
     order = f"ORDER BY {', '.join(key)}" if key else ""
     rows = records(f"SELECT {hashes} FROM {table} t {order} LIMIT {sample.max_items}")
     size = len(rows)
@@ -119,8 +202,44 @@ def _read_rows(records: _Records, dataset: Dataset, sample: Sample) -> Contents:
         size=size if size < sample.max_count else None,
         min_size=size,
         is_volatile=bool(dataset.volatility),
-        other_writer="a scheduled event" if records(_EVENTS) else "",
+        identity=_find_identity(records, dataset),
+        other_writer="a scheduled event" if _exists(records, _EVENT, dataset) else "",
+        expiries=_read_expiries(records, described, sample),
+        has_keys=bool(key),
     )
+
+
+def _find_identity(records: _Records, dataset: Dataset) -> Hashable:
+    """Return InnoDB's number of a table, which needs a privilege. TRUNCATE changes that, too."""
+    name = f"x'{'/'.join(dataset.path).encode().hex()}'"
+    for view in records(_INNODB_VIEW):
+        source = f"information_schema.{view['name']}"
+        with suppress(RefusedError):
+            for row in records(f"SELECT table_id AS id FROM {source} WHERE name = {name}"):
+                return int(row["id"])
+    return tuple(row["created"] for row in records(_fill(_TIMES, dataset)))
+
+
+def _read_expiries(records: _Records, table: _Table, sample: Sample) -> Expiries:
+    times = []
+    for column in filter(names_expiry, table.types):
+        if _TIME_TYPES.match(table.types[column]):
+            times.append(f"unix_timestamp({column})")
+        elif _NUMBER_TYPES.match(table.types[column]):
+            times.append(f"cast({column} AS signed)")
+    if not times:
+        return {}
+    source = f"{table.sql_name} t"
+    rows = records(
+        select_expiries(source, times, now="unix_timestamp()", max_rows=sample.max_count)
+    )
+    return {int(row["due"]): row["amount"] for row in rows}
+
+
+def _checksum(columns: Sequence[str]) -> str:
+    """Return a number that is much cheaper than `_hash`."""
+    checksums = (f"ifnull(crc32(cast({column} AS binary)), '')" for column in columns)
+    return f"crc32(concat_ws(',', {', '.join(checksums)}))"
 
 
 def _hash(columns: Sequence[str]) -> str:

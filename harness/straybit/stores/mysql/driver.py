@@ -14,13 +14,24 @@ from straybit.chaos.workload.connections.limits import Limit, Unit
 from straybit.chaos.workload.connections.transactions import AbortedError, Committed, ListStep
 from straybit.stores.capabilities import BackupPlanner, BackupStressor
 from straybit.stores.driver import FollowerError, LoginError, UnsupportedServerError, before_sending
-from straybit.stores.mysql.contents import find_hidden_writer, find_texts, read_table, read_texts
+from straybit.stores.mysql.contents import (
+    count_edits,
+    find_texts,
+    has_hidden_writer,
+    read_table,
+    read_texts,
+    summarize_table,
+)
 from straybit.stores.mysql.objects import list_objects
 from straybit.stores.mysql.survey import MysqlSurveyor
+from straybit.stores.own_data.buckets import Buckets
 from straybit.stores.own_data.contents import (
+    EditCounter,
+    Edits,
     FoundText,
     Parts,
     Sample,
+    Summarizer,
     TableReader,
 )
 from straybit.stores.own_data.objects import Inventory, ObjectReader
@@ -94,6 +105,8 @@ class MysqlDriver(
     BackupPlanner,
     BackupStressor,
     TableReader,
+    Summarizer,
+    EditCounter,
     ObjectReader,
 ):
     """A replica would take the writes of root, and never pass them on, so it is sent none.
@@ -329,6 +342,16 @@ class MysqlDriver(
         """See DatasetReader."""
         return read_table(self._records, dataset, sample)
 
+    def summarize(
+        self, dataset: Dataset, sample: Sample, *, count: int, timeout_s: float
+    ) -> Buckets:
+        """See Summarizer."""
+        return summarize_table(self._records, dataset, count=count, timeout_s=timeout_s)
+
+    def count_edits(self, dataset: Dataset) -> Edits:
+        """See EditCounter."""
+        return count_edits(self._records, dataset)
+
     def read_texts(self, dataset: Dataset) -> Iterator[str]:
         """See TableReader."""
         return read_texts(self._records, dataset)
@@ -337,9 +360,9 @@ class MysqlDriver(
         """See TextFinder."""
         return find_texts(self._records, dataset, marker)
 
-    def find_hidden_writer(self, dataset: Dataset) -> str:
+    def has_hidden_writer(self, dataset: Dataset) -> bool:
         """See TableReader."""
-        return find_hidden_writer(self._records, dataset)
+        return has_hidden_writer(self._records, dataset)
 
     def list_objects(self) -> Inventory:
         """See ObjectReader."""

@@ -12,7 +12,9 @@ import msgspec
 
 from straybit.chaos.history.own_data import DatasetChange, Divergence
 from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.buckets import EMPTY, Bucket, Buckets
 from straybit.stores.own_data.contents import EXPIRING, Contents, Item, Parts
+from straybit.stores.own_data.expiry import count_expired
 
 _Copies = Mapping[str, Contents]
 """Those of one part, by node."""
@@ -37,6 +39,11 @@ class Reading:
         """The nodes that have shown a copy."""
         return {node for node, parts in self.parts.items() if parts}
 
+    @property
+    def copies(self) -> list[Contents]:
+        """All copies of all parts."""
+        return [copy for parts in self.parts.values() for copy in parts.values()]
+
     def by_part(self) -> dict[str, dict[str, Contents]]:
         """Return the copies of each part."""
         copies: dict[str, dict[str, Contents]] = defaultdict(dict)
@@ -53,6 +60,14 @@ class _Fate(Enum):
     CORRUPT = auto()
     CHANGED = auto()
     REWRITTEN = auto()
+
+
+class Turnover(NamedTuple):
+    """How many items have gone or changed between two readings, and by how many it has grown."""
+
+    removed: int
+    changed: int
+    growth: int
 
 
 class _Disagreement(NamedTuple):
@@ -112,15 +127,18 @@ class Comparison:
         if self._ignores_versions:
             after = _without_versions(after)
         old, new = before.by_part(), after.by_part()
-        parts = [_Part(name, old[name], new[name]) for name in old if name in new]
+        parts = _match_parts(before, after)
         fates = Counter(fate for part in parts for fate in part.fates())
+        harms: Counter[_Fate] = Counter()
+        for part in parts:
+            harms += part.count_harms(is_restore=self._ignores_versions)
         is_gone = bool(old) and not new and before.holders <= after.lacking
         if is_gone:
             was_reset = bool(self.dataset.volatility) and before.holders.issubset(restarted)
         else:
             was_reset = any(part.was_reset(restarted) for part in parts)
 
-        copies = [one for part in (*old.values(), *new.values()) for one in part.values()]
+        copies = [*before.copies, *after.copies]
         sizes = list(map(_largest_size, old.values()))
         problems = before.errors | before.unreached | after.unreached
         why_unread = next((f"{node}: {error}" for node, error in problems.items()), "")
@@ -128,17 +146,18 @@ class Comparison:
         if len(parts) < len(old) and not (is_gone or errors):
             why_unread = why_unread or "no node showed a replica"
         if self._size_after is None and new:
-            self._size_after = sum(_largest_size(one) or 0 for one in new.values())
+            self._size_after = sum(max(map(_count_known, one.values())) for one in new.values())
         return DatasetChange(
             dataset=self.dataset,
             nodes=tuple(sorted(after.holders if parts else ())),
             size=None if None in sizes else sum(filter(None, sizes)),
             sampled=fates.total() - fates[_Fate.EXPIRED],
-            is_sample=any(one.is_sample for one in copies),
+            summed=sum(part.count_summed() for part in parts),
+            is_sample=any(part.is_sample for part in parts),
             kept=fates[_Fate.KEPT],
-            missing=fates[_Fate.MISSING],
-            changed=fates[_Fate.CHANGED],
-            corrupt=fates[_Fate.CORRUPT],
+            missing=harms[_Fate.MISSING],
+            changed=harms[_Fate.CHANGED],
+            corrupt=harms[_Fate.CORRUPT],
             shrunk_by=sum(max(0, -part.growth) for part in parts),
             rewound_by=sum(max(0, -part.advance) for part in parts),
             is_gone=is_gone,
@@ -155,6 +174,8 @@ class Comparison:
             size_after=self._size_after,
             same_values=sum(part.count_same_values() for part in parts),
             was_replaced=any(part.was_replaced for part in parts),
+            expired=sum(_count_expired(one, after.at - before.at) for one in old.values()),
+            has_kept_newer=bool(parts) and all(part.has_kept_newer for part in parts),
         )
 
     def _follow_disagreements(self, parts: Collection[_Part], after: Reading) -> Divergence | None:
@@ -175,10 +196,19 @@ class Comparison:
         )
 
 
+def measure_turnover(earlier: Reading, later: Reading) -> Turnover:
+    """Compare the samples of two readings."""
+    parts = _match_parts(earlier, later)
+    fates = Counter(fate for part in parts for fate in part.fates())
+    growth = sum(part.growth for part in parts)
+    return Turnover(max(fates[_Fate.MISSING], -growth), fates[_Fate.CHANGED], growth)
+
+
 def prefer_original(change: DatasetChange, original: Reading, after: Reading) -> DatasetChange:
-    """Return the change since the `original` instead, if that has more to lose than the copy."""
+    """Return the change since the `original` instead, if a start has wiped more of that."""
     inherited = Comparison(change.dataset, original).add(after, restarted=())
-    if (inherited.size or 0) <= (change.size or 0) or inherited.why_unread:
+    is_wiped = change.wipe or inherited.is_emptied
+    if (inherited.size or 0) <= (change.size or 0) or inherited.why_unread or not is_wiped:
         return change
     return msgspec.structs.replace(
         inherited,
@@ -190,6 +220,11 @@ def prefer_original(change: DatasetChange, original: Reading, after: Reading) ->
         divergence=None,
         was_reset=False,
     )
+
+
+def _match_parts(before: Reading, after: Reading) -> list[_Part]:
+    old, new = before.by_part(), after.by_part()
+    return [_Part(name, old[name], new[name]) for name in old if name in new]
 
 
 class _Part:
@@ -205,6 +240,9 @@ class _Part:
             for key, item in first.items.items()
             if item != EXPIRING and all(other.items.get(key) == item for other in others)
         }
+        self._copies = [*old.values(), *new.values()]
+        self._has_buckets = all(copy.buckets is not None for copy in self._copies)
+        self._agreed_buckets = _agree_on_buckets(old) if self._has_buckets else {}
         self.growth = _growth(old, new)
         self.advance = _difference(_furthest_end(old), _furthest_end(new))
 
@@ -214,6 +252,56 @@ class _Part:
     def fates(self) -> Iterator[_Fate]:
         for key, item in self._agreed.items():
             yield _fate_of(item, list(filter(None, self._items_now(key))))
+
+    def _buckets_now(self, number: int) -> tuple[Bucket, ...]:
+        return tuple((copy.buckets or {}).get(number, EMPTY) for copy in self._new.values())
+
+    def count_harms(self, *, is_restore: bool) -> Counter[_Fate]:
+        """Return a lower bound for each fate, from the sample or from the buckets."""
+        has_keys = all(copy.has_keys for copy in self._copies)
+        in_sample = Counter(self.fates())
+        replaced = 0 if is_restore else min(in_sample[_Fate.MISSING], self._count_added())
+        if any(copy.is_sample for copy in self._new.values()):  # new items push old ones out
+            in_sample[_Fate.MISSING] -= replaced
+        elif not has_keys:
+            in_sample[_Fate.MISSING] -= replaced
+            in_sample[_Fate.CHANGED] += replaced
+
+        in_buckets: Counter[_Fate] = Counter()
+        for number, old in self._agreed_buckets.items():
+            if old not in (now := self._buckets_now(number)):
+                fullest = max(now, key=lambda bucket: bucket.size)
+                fate, count = _fate_of_bucket(old, fullest, has_keys=has_keys)
+                in_buckets[fate] += count
+        return in_sample | in_buckets
+
+    def count_summed(self) -> int:
+        return sum(bucket.size for bucket in self._agreed_buckets.values())
+
+    @property
+    def is_sample(self) -> bool:
+        """A bucket that has grown shows only whether it has lost more than it has gained."""
+        if any(copy.is_abridged for copy in self._old.values()):
+            return True
+        if not self._has_buckets:
+            return any(copy.is_sample for copy in self._old.values())
+        grown = sum(
+            old.size
+            for number, old in self._agreed_buckets.items()
+            if all(new.size > old.size for new in self._buckets_now(number))
+        )
+        return 2 * (self.count_summed() - grown) < max(map(_count_known, self._old.values()))
+
+    @property
+    def has_kept_newer(self) -> bool:
+        """A store that has gone back in time lacks the newest items, and only those."""
+        if not all(copy.is_ordered for copy in self._copies):
+            return False
+        are_kept = [fate is _Fate.KEPT for fate in self.fates()]
+        if not are_kept:
+            return True
+        first_loss = are_kept.index(False) if False in are_kept else 0
+        return any(are_kept[first_loss:])
 
     def count_same_values(self) -> int:
         return sum(
@@ -229,11 +317,13 @@ class _Part:
     @property
     def has_new_items(self) -> bool:
         """For each item that a sample has lost, an old one may move into it."""
-        known = {key for copy in self._old.values() for key in copy.items}
-        added = {key for copy in self._new.values() for key in copy.items} - known
         was_sample = any(copy.is_sample for copy in self._old.values())
         moved_in = max(0, -self.growth) if was_sample else 0
-        return len(added) > moved_in or self.growth > 0 or self.advance > 0
+        return self._count_added() > moved_in or self.growth > 0 or self.advance > 0
+
+    def _count_added(self) -> int:
+        known = {key for copy in self._old.values() for key in copy.items}
+        return len({key for copy in self._new.values() for key in copy.items} - known)
 
     def was_reset(self, restarted: Collection[str]) -> bool:
         def has_ended(node: str, copy: Contents) -> bool:
@@ -251,12 +341,42 @@ class _Part:
                     if own != item:
                         yield _Disagreement(node, (self._name, key), items, is_loss=own is None)
 
+        for number, old in self._agreed_buckets.items():
+            if len(set(buckets := self._buckets_now(number))) > 1:
+                for node, now in zip(self._new, buckets, strict=True):
+                    if now != old and now.size <= old.size:
+                        yield _Disagreement(
+                            node, (self._name, number), buckets, now.size < old.size
+                        )
+
         old_sizes = {copy.size for copy in self._old.values()}
         sizes = tuple(copy.size for copy in self._new.values())
         if len(old_sizes) == 1 and None not in (*old_sizes, *sizes):
             for node, copy in self._new.items():
                 if copy.size != _largest_size(self._new):
                     yield _Disagreement(node, self._name, sizes, is_loss=True)
+
+
+def _agree_on_buckets(copies: _Copies) -> Buckets:
+    first, *others = (copy.buckets or {} for copy in copies.values())
+    return {
+        number: bucket
+        for number, bucket in first.items()
+        if all(other.get(number) == bucket for other in others)
+    }
+
+
+def _fate_of_bucket(old: Bucket, new: Bucket, *, has_keys: bool) -> tuple[_Fate, int]:
+    """Return what has happened to the items of a bucket that differs, and to at least how many."""
+    if new.size != old.size:
+        return _Fate.MISSING, max(0, old.size - new.size)
+    if new.keys != old.keys:
+        return _Fate.MISSING if has_keys else _Fate.CHANGED, 1
+    return _fate_of(Item(old.values, old.versions), [Item(new.values, new.versions)]), 1
+
+
+def _count_expired(copies: _Copies, after_s: float) -> int:
+    return max(count_expired(copy.expiries, after_s) for copy in copies.values())
 
 
 def _has_only_grown(old: Contents, new: Contents) -> bool:
@@ -286,6 +406,7 @@ def _resting(old: Contents, new: Contents | None) -> Contents:
     if new is None:
         return old
     items = {key: item for key, item in old.items.items() if new.items.get(key) == item}
+    old = replace(old, buckets=_resting_buckets(old, new))
     if not old.is_sample and old.size is not None:
         return replace(old, items=items, size=len(_lasting(items)), other_writer="")
     left = len(old.items.keys() - new.items.keys())
@@ -295,12 +416,24 @@ def _resting(old: Contents, new: Contents | None) -> Contents:
     return replace(old, items=items, size=smaller.size, min_size=smaller.min_size, other_writer="")
 
 
+def _resting_buckets(old: Contents, new: Contents) -> Buckets | None:
+    if old.buckets is None or new.buckets is None:
+        return None
+    return {number: one for number, one in old.buckets.items() if new.buckets.get(number) == one}
+
+
 def _lasting(items: Mapping[Hashable, Item]) -> list[Item]:
     return [item for item in items.values() if item != EXPIRING]
 
 
 def _count(copy: Contents) -> int:
     return copy.min_size if copy.size is None else copy.size
+
+
+def _count_known(copy: Contents) -> int:
+    """Return the most items that a copy is known to have, also in a store that counts none."""
+    summed = sum(bucket.size for bucket in (copy.buckets or {}).values())
+    return max(_count(copy), summed, len(_lasting(copy.items)))
 
 
 def _growth(old: _Copies, new: _Copies) -> int:
@@ -335,7 +468,10 @@ def _versions_in(reading: Reading, nodes: Collection[str]) -> set[Hashable]:
 def _without_versions(reading: Reading) -> Reading:
     def strip(copy: Contents) -> Contents:
         items = {key: Item(item.digest) for key, item in copy.items.items()}
-        return replace(copy, items=items, end=None, is_volatile=False)
+        buckets = copy.buckets and {
+            number: bucket._replace(versions=None) for number, bucket in copy.buckets.items()
+        }
+        return replace(copy, items=items, buckets=buckets, end=None, is_volatile=False)
 
     parts: dict[str, Parts] = {
         node: {name: strip(copy) for name, copy in own.items()}

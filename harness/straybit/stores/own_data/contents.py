@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import hashlib
+import operator
 from abc import abstractmethod
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar, NamedTuple
 
 from straybit.chaos.history.survey import Dataset
 from straybit.chaos.workload.connections.connection import Connection, RefusedError
+from straybit.stores.own_data.buckets import Buckets
+from straybit.stores.own_data.expiry import Expiries
 
 MAX_COUNT = 2_000_000
+"""Where the count that comes with a sample stops."""
+MANY = 10**12
+"""How many items a request may have edited, if that is not known."""
 MAX_SAMPLE_BYTES = 8_000_000
 """For a store that sends the values themselves, instead of their digests."""
 MAX_SINGLE_READS = 200
@@ -65,6 +71,21 @@ class Contents:
     other_writer: str = ""
     expires: bool = False
     """For these two, see `DatasetChange`."""
+    expiries: Expiries = field(default_factory=dict)
+    has_keys: bool = True
+    """Without keys, an item is its own key. An update then looks like a removal and a new item."""
+    is_ordered: bool = False
+    """Whether `items` are in the order in which they were written."""
+    is_abridged: bool = False
+    """Whether some digests cover only a part of their values."""
+    buckets: Buckets | None = None
+    """Those of all items that do not expire, if `items` are a sample."""
+
+    def with_buckets(self, buckets: Buckets) -> Contents:
+        """Return it with its buckets, which also complete a count that has stopped."""
+        is_counted = self.size is not None or self.min_size > 0
+        size = sum(bucket.size for bucket in buckets.values()) if is_counted else None
+        return replace(self, buckets=buckets, size=size)
 
 
 Parts = Mapping[str, Contents]
@@ -94,6 +115,49 @@ class DatasetReader(Connection):
         """
 
 
+class Summarizer(DatasetReader):
+    """A store whose large datasets are compared whole. Each node has one part of a dataset."""
+
+    @abstractmethod
+    def summarize(
+        self, dataset: Dataset, sample: Sample, *, count: int, timeout_s: float
+    ) -> Buckets:
+        """Put all items into `count` buckets. Raises as `read_dataset` does."""
+
+
+class Edits(NamedTuple):
+    """Upper bounds for what clients, or the server by itself, have done to a dataset."""
+
+    removed: int = 0
+    updated: int = 0
+    consumed: int = 0
+    """The items that a consumer or an expiry has taken. Those may leave it empty."""
+    drops: int = 0
+    """The requests that may have dropped or renamed it."""
+    wipes: int = 0
+    """The requests to empty it, which have no count of items."""
+
+    def plus(self, other: Edits) -> Edits:
+        """Return the sums."""
+        return Edits(*map(operator.add, self, other))
+
+    def minus(self, earlier: Edits) -> Edits:
+        """Return what is new since an earlier count. One that has fallen has been reset."""
+        pairs = zip(self, earlier, strict=True)
+        return Edits(*(new - old if new >= old else new for new, old in pairs))
+
+
+class EditCounter(DatasetReader):
+    """A store that counts its clients' edits. That also works for requests in TLS."""
+
+    counts_own_edits: ClassVar[bool] = False
+    """Whether straybit's writes count, too. The counts then need another client to blame."""
+
+    @abstractmethod
+    def count_edits(self, dataset: Dataset) -> Edits:
+        """Return those since the node's start, also of a missing dataset. Raises OSError."""
+
+
 class FoundText(NamedTuple):
     """A match, and what has it, such as `the table orders`."""
 
@@ -117,13 +181,18 @@ class TableReader(TextFinder):
         """Return the beginning of each text in the first `MAX_TEXT_ROWS` rows."""
 
     @abstractmethod
-    def find_hidden_writer(self, dataset: Dataset) -> str:
-        """Return what may change rows without a statement that names their table, or ""."""
+    def has_hidden_writer(self, dataset: Dataset) -> bool:
+        """Return whether a request for another table may change it, as through a foreign key."""
 
 
 def digest_of(data: bytes) -> bytes:
     """Return a short hash."""
     return hashlib.sha256(data).digest()[:12]
+
+
+def order_by_version(items: Mapping[Any, Item]) -> dict[Any, Item]:
+    """Return items whose versions are rising numbers in the order that `is_ordered` asks for."""
+    return dict(sorted(items.items(), key=lambda pair: int(str(pair[1].version or 0))))
 
 
 def number_duplicates(pairs: Iterable[tuple[Hashable, Item]]) -> dict[Hashable, Item]:

@@ -1,14 +1,17 @@
-"""Read the tables of an SQLite database from its image in memory. This module does no I/O."""
+"""Read the tables of an SQLite database from its image in memory."""
 
 from __future__ import annotations
 
 import itertools
+import math
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from enum import Enum
 
+from straybit.backends.clock import LIVE
+from straybit.stores.own_data.buckets import MIN_BUCKETS, add_up
 from straybit.stores.own_data.contents import (
     MAX_FOUND_TEXTS,
     MAX_TEXT_LENGTH,
@@ -18,6 +21,7 @@ from straybit.stores.own_data.contents import (
     digest_of,
     number_duplicates,
 )
+from straybit.stores.own_data.expiry import Expiries, names_expiry, select_expiries
 
 MAX_TABLES = 200
 MAX_ROWS = 5_000
@@ -52,12 +56,14 @@ class SqliteContents:
     unread: frozenset[str] = frozenset()
     """The tables beyond the limit, and those that need a function of the application."""
     check: Check = Check.ALL
+    at: float = field(default_factory=LIVE.now, compare=False)
+    """When the reading ended."""
 
 
 def read_database(
     image: bytearray, *, is_exempt: Callable[[str], bool], like: SqliteContents | None = None
 ) -> SqliteContents:
-    """Read a sample of each table, or the same samples as in `like`.
+    """Read each table, or the same ones as in `like`.
 
     With `like`, the database must also pass the check that it has passed then.
     """
@@ -73,8 +79,9 @@ def read_database(
             max_rows = like.max_rows if like else min(MAX_ROWS, share)
             tables = {}
             for name in chosen:
+                was_large = like is not None and like.tables[name].is_sample
                 with suppress(sqlite3.OperationalError):
-                    tables[name] = _read_table(database, name, max_rows)
+                    tables[name] = _read_table(database, name, max_rows, was_large=was_large)
             unread = frozenset(names).difference(tables)
             return SqliteContents(tables, damage, max_rows, unread, check)
     except sqlite3.DatabaseError as error:
@@ -144,21 +151,62 @@ def _run_check(database: sqlite3.Connection, pragma: str) -> str:
     return "" if result == "ok" else str(result.splitlines()[-1])
 
 
-def _read_table(database: sqlite3.Connection, table: str, max_rows: int) -> Contents:
-    """A VACUUM may change the rowid, so a row without a primary key is its own key."""
+def _read_table(
+    database: sqlite3.Connection, table: str, max_rows: int, *, was_large: bool
+) -> Contents:
+    """A VACUUM may change the rowid, so a row without a primary key is its own key.
+
+    The sample of a large table has its oldest rows and its newest.
+    """
     columns = database.execute("SELECT name, pk FROM pragma_table_info(?)", [table]).fetchall()
     key = [index for index, (_, is_in_key) in enumerate(columns) if is_in_key]
-    selection = ", ".join(_quote(name) for name, _ in columns)
-    rows = database.execute(f"SELECT {selection} FROM {_quote(table)} NOT INDEXED LIMIT {max_rows}")
-    pairs = ((_digest([row[index] for index in key] or row), Item(_digest(row))) for row in rows)
-    items = number_duplicates(pairs)
-    ((size,),) = database.execute(f"SELECT count(1) FROM {_quote(table)} NOT INDEXED")
+    source = f"{_quote(table)} NOT INDEXED"
+    selection = f"SELECT {', '.join(_quote(name) for name, _ in columns)} FROM {source}"
+    ((size,),) = database.execute(f"SELECT count(1) FROM {source}")
     ((schema_version,),) = database.execute("PRAGMA schema_version")
-    return Contents(items=items, is_sample=size > len(items), size=size, identity=schema_version)
+
+    def encode(row: Sequence[object]) -> tuple[bytes, bytes]:
+        return ascii([row[index] for index in key] or row).encode(), ascii(row).encode()
+
+    half = max_rows // 2
+    rows = database.execute(f"{selection} LIMIT {half}").fetchall()
+    rows += database.execute(f"{selection} LIMIT -1 OFFSET {max(half, size - half)}")
+    pairs = ((digest_of(name), Item(digest_of(value))) for name, value in map(encode, rows))
+    buckets = None
+    if was_large or size > len(rows):
+        all_rows = map(encode, database.execute(selection))
+        buckets = add_up(all_rows, count=max(MIN_BUCKETS, max_rows), timeout_s=math.inf)
+    return Contents(
+        items=number_duplicates(pairs),
+        is_sample=size > len(rows),
+        size=size,
+        identity=schema_version,
+        expiries=_read_expiries(database, source, [name for name, _ in columns]),
+        has_keys=bool(key),
+        is_ordered=_has_rowid(database, table),
+        buckets=buckets,
+    )
 
 
-def _digest(values: object) -> bytes:
-    return digest_of(ascii(values).encode())
+def _has_rowid(database: sqlite3.Connection, table: str) -> bool:
+    try:
+        database.execute(f"SELECT _rowid_ FROM {_quote(table)} NOT INDEXED LIMIT 0")
+    except sqlite3.OperationalError:
+        return False
+    return True
+
+
+def _read_expiries(database: sqlite3.Connection, source: str, columns: Sequence[str]) -> Expiries:
+    """A time is a number or a text, whatever the type of its column."""
+    times = [
+        f"coalesce(CASE WHEN {name} GLOB '????-*' THEN strftime('%s', {name}) END, {name}) + 0"
+        for name in map(_quote, filter(names_expiry, columns))
+    ]
+    if not times:
+        return {}
+    enclosed = (f"({time})" for time in times)
+    query = select_expiries(source, enclosed, now="strftime('%s', 'now')", max_rows=-1)
+    return {int(due): amount for due, amount in database.execute(query)}
 
 
 def _quote(name: str) -> str:

@@ -2,32 +2,34 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import closing, suppress
-from functools import partial
+from contextlib import closing
+from dataclasses import dataclass, field
 from typing import Any
 
 from msgspec.structs import replace
 
 from straybit.backends.clock import LIVE
-from straybit.chaos.history.own_data import DatasetChange, ObjectCheck, OwnDataCheck
+from straybit.chaos.history.own_data import (
+    ApplicationActivity,
+    DatasetChange,
+    ObjectCheck,
+    OwnDataCheck,
+)
 from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.workload.connections.pool import Connect
-from straybit.chaos.workload.recorder import describe_error
-from straybit.stores.driver import ServerError
 from straybit.stores.node import StoreRun
 from straybit.stores.own_data.comparison import Comparison, Reading, prefer_original
-from straybit.stores.own_data.contents import (
-    DatasetReader,
-    MissingDatasetError,
-    Sample,
-    TableReader,
-)
+from straybit.stores.own_data.contents import Edits, Sample
+from straybit.stores.own_data.explanation import Explainer, count_during_trial
+from straybit.stores.own_data.habits import REST_S, Habits
 from straybit.stores.own_data.object_watch import ObjectWatch
+from straybit.stores.own_data.readers import Readers
 from straybit.stores.own_data.volatile import Outage, VolatileData, would_be_lost
 from straybit.stores.own_data.witness import Witness
 from straybit.stores.surveyor import MAX_DATASETS
+from straybit.waiting import waiting_for
 
 MAX_ITEMS = 5_000
 """The size of a dataset's sample."""
@@ -37,17 +39,47 @@ FEW_ITEMS = 50
 """The size of a sample if the usual one takes too long."""
 FIRST_READ_S = 10.0
 """After this time, no further dataset is begun. The weakest come first."""
-READ_TIMEOUT_S = 5.0
-MAX_TIMEOUTS = 3
-"""After this many, a node is not asked about further datasets."""
-REST_S = 0.5
-"""How long the data is watched for a client that nothing else reveals."""
+SUMMARY_S = 120.0
+"""How long the large datasets of a store may take together. The others only have their samples."""
+LATER_SUMMARY_S = 300.0
+"""The limit for each after a trial, when the server's cache is cold."""
+
+_UNREAD_REQUESTS = "it does not read the requests to this store"
+
+
+@dataclass
+class StoreMemory:
+    """What the watches of one store pass on from trial to trial, by the names of datasets."""
+
+    habits: dict[str, Habits] = field(default_factory=lambda: defaultdict(Habits))
+    too_large: set[str] = field(default_factory=set)
+
+
+@dataclass(kw_only=True)
+class _Watched:
+    comparison: Comparison
+    sample: Sample
+    explainer: Explainer
+    edits: dict[str, Edits] = field(default_factory=dict)
+    """What each node had counted before the trial."""
+
+    @property
+    def dataset(self) -> Dataset:
+        return self.comparison.dataset
+
+    def read(self, readers: Readers) -> Reading:
+        """Read as much as before the trial."""
+        reading = readers.read(self.dataset, self.sample)
+        if all(copy.buckets is None for copy in self.comparison.before.copies):
+            return reading
+        with waiting_for(f"all of your {self.dataset.kind} {self.dataset.name} to be compared"):
+            return readers.summarize(self.dataset, self.sample, reading, timeout_s=LATER_SUMMARY_S)
 
 
 def read_volatile(survey: StoreSurvey, connect: Connect) -> VolatileData:
     """Read a few items of each such dataset in a survey."""
     datasets = [dataset for dataset in survey.datasets if dataset.volatility]
-    with closing(_Readers(list(survey.nodes), connect)) as readers:
+    with closing(Readers(list(survey.nodes), connect)) as readers:
         readings = [(one, readers.read(one, Sample(FEW_ITEMS))) for one in datasets]
     other = [dataset for dataset in survey.datasets if not dataset.volatility]
     return VolatileData(readings, other, survey.why_no_datasets)
@@ -55,7 +87,7 @@ def read_volatile(survey: StoreSurvey, connect: Connect) -> VolatileData:
 
 def read_few(dataset: Dataset, nodes: Sequence[str], connect: Connect) -> Reading:
     """Read a few items of any dataset."""
-    with closing(_Readers(nodes, connect)) as readers:
+    with closing(Readers(nodes, connect)) as readers:
         return readers.read(dataset, Sample(FEW_ITEMS))
 
 
@@ -64,7 +96,8 @@ class OwnDataWatch:
 
     `find_writer` returns who else can write to the store, or an empty string.
     A copy has lost the `inherited` data already. That counts if a trial would have lost it.
-    With a `witness`, the driver is a `TableReader`, and the application is no unknown writer.
+    `find_started` returns the services of the application that have started since it was made.
+    With a `witness`, the driver is a `TableReader`, and the application's requests are read.
     `objects` and `not_compared` are for a restore; see `OwnDataCheck`.
     """
 
@@ -76,6 +109,9 @@ class OwnDataWatch:
         connect: Connect,
         item_noun: str,
         find_writer: Callable[[], str],
+        find_started: Callable[[], tuple[str, ...]] = tuple,
+        find_test_writer: Callable[[], str] = str,
+        memory: StoreMemory | None = None,
         away: Collection[str] = (),
         inherited: Sequence[tuple[Dataset, Reading]] = (),
         last_outage: Callable[[str], Outage | None] = lambda _: None,
@@ -94,25 +130,32 @@ class OwnDataWatch:
         self._connect = connect
         self._item_noun = item_noun
         self._find_writer = find_writer
+        self._find_started = find_started
+        self._find_test_writer = find_test_writer
+        self._memory = memory or StoreMemory()
         self._incarnations = {node.name: node.incarnation() for node in run.nodes}
-        self._watched: list[tuple[Comparison, Sample]] = []
+        self._watched: list[_Watched] = []
         self._changes: dict[str, DatasetChange] = {}
         self._omissions = list(_describe_unlisted(survey))
+        self._is_incomplete = survey.has_more_datasets
+        self._other_writer = find_writer()
         with closing(self._open(away)) as readers:
             self._read_first(readers)
-            self._other_writer = find_writer()
-            if not (self._other_writer or witness):
-                self._other_writer = self._find_unknown_writer(readers)
+            self._read_again(readers)
+            self._summarize(readers)
+            for watched in self._watched:
+                watched.edits = readers.count_edits(watched.dataset)
 
-    def _open(self, away: Collection[str]) -> _Readers:
+    def _open(self, away: Collection[str]) -> Readers:
         nodes = [node.name for node in self._run.nodes if node.name not in away]
-        return _Readers(nodes, self._connect)
+        return Readers(nodes, self._connect)
 
-    def _read_first(self, readers: _Readers) -> None:
+    def _read_first(self, readers: Readers) -> None:
         datasets = self._survey.datasets
         deadline = LIVE.now() + FIRST_READ_S
         for index, dataset in enumerate(datasets):
             if LIVE.now() > deadline:
+                self._is_incomplete = True
                 self._omissions.append(
                     f"{len(datasets) - index} more would have taken over {FIRST_READ_S:g} s"
                 )
@@ -124,17 +167,39 @@ class OwnDataWatch:
                 sample = Sample(FEW_ITEMS, max_count=FEW_ITEMS)
                 reading = readers.read(dataset, sample)
             if reading.holders or reading.errors or reading.unreached:
-                self._watched.append((Comparison(dataset, reading), sample))
+                explainer = Explainer(self._memory.habits[dataset.name], reading.at)
+                comparison = Comparison(dataset, reading)
+                self._watched.append(
+                    _Watched(comparison=comparison, sample=sample, explainer=explainer)
+                )
 
-    def _find_unknown_writer(self, readers: _Readers) -> str:
-        """A client may run in a node's own container, or reach its address from this machine."""
-        for comparison, sample in self._watched:
-            before = comparison.before
-            if before.holders:
-                LIVE.pause(max(0.0, before.at + REST_S - LIVE.now()))
-                if readers.read(comparison.dataset, sample).parts != before.parts:
-                    return "a client that wrote before the trial"
-        return ""
+    def _read_again(self, readers: Readers) -> None:
+        """Learn what changes without a fault. That also reveals a client that is no service."""
+        for watched in self._watched:
+            first = watched.comparison.before
+            if not first.holders:
+                continue
+            LIVE.pause(max(0.0, first.at + REST_S - LIVE.now()))
+            second = readers.read(watched.dataset, watched.sample)
+            self._memory.habits[watched.dataset.name].add(first, second)
+            if not _have_same_items(first, second):
+                self._other_writer = self._other_writer or "a client that wrote before the trial"
+
+    def _summarize(self, readers: Readers) -> None:
+        """Add the buckets of each large dataset, the smallest first."""
+        deadline = LIVE.now() + SUMMARY_S
+        too_large = self._memory.too_large
+        large = [one for one in self._watched if _has_samples(one.comparison.before)]
+        for watched in sorted(large, key=lambda one: _count_items(one.comparison.before)):
+            dataset, sampled = watched.dataset, watched.comparison.before
+            timeout_s = deadline - LIVE.now()
+            if timeout_s > 0 and dataset.name not in too_large:
+                with waiting_for(f"all of your {dataset.kind} {dataset.name} to be read"):
+                    whole = readers.summarize(dataset, watched.sample, sampled, timeout_s=timeout_s)
+                if whole.holders == sampled.holders:
+                    watched.comparison = Comparison(dataset, whole)
+            if LIVE.now() >= deadline and watched.comparison.before is sampled:
+                too_large.add(dataset.name)
 
     @property
     def store(self) -> str:
@@ -144,7 +209,7 @@ class OwnDataWatch:
     def keep_resting(self) -> None:
         """See `DataWatch`."""
         with closing(self._open(())) as readers:
-            readings = [readers.read(one.dataset, sample) for one, sample in self._watched]
+            readings = [watched.read(readers) for watched in self._watched]
         if self._objects is not None:
             self._objects.keep_resting()
         witness, self._witness = self._witness, None  # a restore's own requests explain nothing
@@ -152,20 +217,17 @@ class OwnDataWatch:
             witness = None
         self._awaits_restore = True
         remaining = []
-        for (comparison, sample), reading in zip(self._watched, readings, strict=True):
+        for watched, reading in zip(self._watched, readings, strict=True):
             if reading.holders or not reading.lacking:
-                may_be_changed = witness.explains(comparison.dataset) if witness else None
-                comparison.keep_resting(reading, may_be_changed=may_be_changed)
-                remaining.append((comparison, sample))
+                may_be_changed = any(witness.find_edits(watched.dataset)) if witness else None
+                watched.comparison.keep_resting(reading, may_be_changed=may_be_changed)
+                remaining.append(watched)
         self._watched = remaining
 
     def inspect_empty(self) -> int:
         """See `DataWatch`."""
         with closing(self._open(())) as readers:
-            changes = [
-                comparison.add_empty(readers.read(comparison.dataset, sample))
-                for comparison, sample in self._watched
-            ]
+            changes = [one.comparison.add_empty(one.read(readers)) for one in self._watched]
         return sum(change.has_loss for change in changes)
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
@@ -174,32 +236,27 @@ class OwnDataWatch:
         restarted = [
             node.name for node in nodes if node.incarnation() != self._incarnations.get(node.name)
         ]
+        other_writer = self._other_writer or self._find_writer()
         with closing(self._open(away)) as readers:
-            compared = []
-            for comparison, sample in self._watched:
-                dataset = comparison.dataset
-                if only is None:
-                    comparison.start_over()
-                elif dataset.name not in only:
-                    continue
-                reading = readers.read(dataset, sample) if comparison.before.holders else Reading()
-                self._changes[dataset.name] = comparison.add(reading, restarted=restarted)
-                compared.append(dataset.name)
-            activity = None
-            if (witness := self._witness) is not None:
-                activity = witness.look()
-                for name in compared:
-                    change = _with_requests(self._changes[name], witness, readers)
-                    if activity.started:
-                        change = _with_original(change, witness, readers)
-                    self._changes[name] = change
+            chosen = [one for one in self._watched if only is None or one.dataset.name in only]
+            changes = [_compare(one, readers, restarted, is_first=only is None) for one in chosen]
+            activity = self._look_at_application()
+            if any(change.was_written for change in changes):
+                other_writer = other_writer or "a client that wrote during the trial"
+            self._other_writer = other_writer
+            for watched, change in zip(chosen, changes, strict=True):
+                self._changes[watched.dataset.name] = self._explain(
+                    watched, change, readers, restarted=restarted, activity=activity
+                )
             self._compare_inherited(readers, restarted)
         return OwnDataCheck(
             store=self._survey.name,
             item=self._item_noun,
             changes=tuple(self._changes.values()),
             omissions=tuple(self._omissions),
-            other_writer=self._other_writer or self._find_writer(),
+            is_incomplete=self._is_incomplete,
+            other_writer=other_writer,
+            test_writer=self._find_test_writer(),
             has_restarted=bool(restarted),
             away=tuple(node.name for node in nodes if node.name in away),
             application=activity,
@@ -207,13 +264,46 @@ class OwnDataWatch:
             not_compared=self._not_compared if self._awaits_restore else "",
         )
 
+    def _look_at_application(self) -> ApplicationActivity:
+        if self._witness is not None:
+            return self._witness.look()
+        return ApplicationActivity(started=self._find_started(), why_unread=_UNREAD_REQUESTS)
+
+    def _explain(
+        self,
+        watched: _Watched,
+        change: DatasetChange,
+        readers: Readers,
+        *,
+        restarted: Collection[str],
+        activity: ApplicationActivity,
+    ) -> DatasetChange:
+        dataset = watched.dataset
+        requested = Edits()
+        if (witness := self._witness) is not None:
+            change = _with_wipe(change, witness)
+            if activity.started:
+                change = _with_original(change, witness, readers)
+            requested = witness.find_edits(dataset)
+            # Without a restart, the server's counts have what a foreign key or a trigger has done.
+            if restarted and change.has_loss and readers.has_hidden_writer(dataset):
+                requested = requested.plus(witness.find_any_edits())
+
+        counted = None
+        is_telling = bool(self._other_writer) or not readers.counts_own_edits
+        if change.has_loss and is_telling and (now := readers.count_edits(dataset)):
+            counted = count_during_trial(watched.edits, now, restarted=restarted)
+            if counted.wipes:  # a few deletions beside it must not excuse a wipe at a start
+                counted = Edits() if activity.started else Edits(consumed=change.lost)
+        return watched.explainer.explain(change, requested=requested, counted=counted)
+
     def _compare_objects(self) -> ObjectCheck | None:
         if self._objects is None or not self._awaits_restore:
             return None
         gone = {name for name, change in self._changes.items() if change.is_gone}
         return self._objects.compare(gone)
 
-    def _compare_inherited(self, readers: _Readers, restarted: Collection[str]) -> None:
+    def _compare_inherited(self, readers: Readers, restarted: Collection[str]) -> None:
         outages = {node: outage for node in restarted if (outage := self._last_outage(node))}
         for dataset, before in self._inherited:
             if not would_be_lost(before, outages):
@@ -222,69 +312,51 @@ class OwnDataWatch:
             change = Comparison(dataset, before).add(after, restarted=restarted)
             if change.was_reset and not change.kept:
                 self._changes[dataset.name] = change
-            elif dataset.name not in {comparison.dataset.name for comparison, _ in self._watched}:
+            elif dataset.name not in {watched.dataset.name for watched in self._watched}:
                 self._changes.pop(dataset.name, None)
 
 
-def _with_requests(change: DatasetChange, witness: Witness, readers: _Readers) -> DatasetChange:
-    dataset = change.dataset
-    is_explained = witness.explains(dataset)
-    needs_writer = change.has_loss and not (is_explained or change.is_gone)
-    return replace(
-        change,
-        wipe=witness.find_wipe(dataset),
-        was_replaced=change.was_replaced and not witness.is_wiped_routinely(dataset),
-        is_explained=is_explained,
-        other_writer=readers.find_hidden_writer(dataset) if needs_writer else "",
-    )
+def _compare(
+    watched: _Watched, readers: Readers, restarted: Collection[str], *, is_first: bool
+) -> DatasetChange:
+    if is_first:
+        watched.comparison.start_over()
+        watched.explainer.start_over()
+    reading = watched.read(readers) if watched.comparison.before.holders else Reading(LIVE.now())
+    watched.explainer.add(reading)
+    return watched.comparison.add(reading, restarted=restarted)
 
 
-def _with_original(change: DatasetChange, witness: Witness, readers: _Readers) -> DatasetChange:
+def _have_same_items(first: Reading, second: Reading) -> bool:
+    def extract(reading: Reading) -> dict[tuple[str, str], object]:
+        return {
+            (node, name): (copy.items, copy.size, copy.end)
+            for node, parts in reading.parts.items()
+            for name, copy in parts.items()
+        }
+
+    return extract(first) == extract(second)
+
+
+def _has_samples(reading: Reading) -> bool:
+    return any(copy.is_sample for copy in reading.copies)
+
+
+def _count_items(reading: Reading) -> int:
+    return max(copy.size or copy.min_size for copy in reading.copies)
+
+
+def _with_wipe(change: DatasetChange, witness: Witness) -> DatasetChange:
+    was_replaced = change.was_replaced and not witness.is_wiped_routinely(change.dataset)
+    return replace(change, wipe=witness.find_wipe(change.dataset), was_replaced=was_replaced)
+
+
+def _with_original(change: DatasetChange, witness: Witness, readers: Readers) -> DatasetChange:
     """What a start wipes, the copy's first one has wiped already."""
     if not (change.wipe or change.was_replaced):
         return change
     after = readers.read(change.dataset, Sample(FEW_ITEMS))
     return prefer_original(change, witness.read_original(change.dataset), after)
-
-
-class _Readers:
-    """A new connection to each of some nodes."""
-
-    def __init__(self, nodes: Sequence[str], connect: Connect) -> None:
-        self._readers = {node: DatasetReader.of(connect(node, READ_TIMEOUT_S)) for node in nodes}
-        self.timeouts: Counter[str] = Counter()
-
-    def read(self, dataset: Dataset, sample: Sample) -> Reading:
-        reading = Reading(LIVE.now())
-
-        def ask(node: str) -> None:
-            if self.timeouts[node] >= MAX_TIMEOUTS:
-                reading.unreached[node] = "earlier reads have timed out"
-                return
-            try:
-                reading.parts[node] = self._readers[node].read_dataset(dataset, sample)
-            except MissingDatasetError:
-                reading.lacking.add(node)
-            except ServerError as error:
-                reading.errors[node] = describe_error(error)
-            except OSError as error:
-                self.timeouts[node] += isinstance(error, TimeoutError)
-                reading.unreached[node] = describe_error(error)
-            except Exception as error:  # a fork may answer in another form, which this may quote
-                reading.unreached[node] = f"an unexpected reply ({type(error).__name__})"
-
-        LIVE.together([partial(ask, node) for node in self._readers])
-        return reading
-
-    def find_hidden_writer(self, dataset: Dataset) -> str:
-        for reader in self._readers.values():
-            with suppress(OSError):
-                return TableReader.of(reader).find_hidden_writer(dataset)
-        return "a trigger or a foreign key"
-
-    def close(self) -> None:
-        for reader in self._readers.values():
-            reader.close()
 
 
 def _describe_unlisted(survey: StoreSurvey) -> Iterator[str]:

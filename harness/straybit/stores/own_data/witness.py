@@ -7,6 +7,7 @@ from typing import Protocol
 from straybit.chaos.history.own_data import ApplicationActivity, Wipe
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.own_data.comparison import Reading
+from straybit.stores.own_data.contents import Edits
 
 
 class Witness(Protocol):
@@ -21,8 +22,11 @@ class Witness(Protocol):
     def is_wiped_routinely(self, dataset: Dataset) -> bool:
         """Return whether the application does that without any start."""
 
-    def explains(self, dataset: Dataset) -> bool:
-        """See `DatasetChange.is_explained`."""
+    def find_edits(self, dataset: Dataset) -> Edits:
+        """Return what the requests that have named a table may have done to it."""
+
+    def find_any_edits(self) -> Edits:
+        """Return what the requests of this trial may have done to a table that they don't name."""
 
     def read_original(self, dataset: Dataset) -> Reading:
         """Read a few items in the user's own application. Without that, no node has any."""

@@ -6,12 +6,14 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.buckets import Bucket, Buckets
 from straybit.stores.own_data.contents import (
     MAX_FOUND_TEXTS,
     MAX_TEXT_LENGTH,
     MAX_TEXT_ROWS,
     UNSHARDED,
     Contents,
+    Edits,
     FoundText,
     Item,
     MissingDatasetError,
@@ -19,6 +21,7 @@ from straybit.stores.own_data.contents import (
     Sample,
     number_duplicates,
 )
+from straybit.stores.own_data.expiry import Expiries, names_expiry, select_expiries
 from straybit.stores.sql import NoTableError, SqlResult
 
 # The client gives up first, so that a lock does not look like damage.
@@ -41,9 +44,12 @@ SELECT format('%I.%I', nspname, relname), relpersistence = 'u', pg_is_in_recover
         WHERE attrelid = ANY (c.oid || ARRAY(SELECT oid FROM pg_class WHERE relkind = 'c')))
         + (SELECT coalesce(sum(xmin::text::bigint), 0) FROM pg_enum),
     (SELECT stats_reset::text FROM pg_stat_bgwriter),
-    EXISTS (SELECT FROM pg_stat_activity
-        WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND application_name <> 'straybit'),
-    c.relfilenode::text
+    c.relfilenode::text,
+    ARRAY(SELECT format(CASE typcategory WHEN 'D' THEN 'extract(epoch FROM %I)' ELSE '%I' END,
+            attname)
+        FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
+        WHERE attrelid = c.oid AND attnum > 0
+            AND typname ~ '^(timestamp|timestamptz|date|int4|int8|float8|numeric)$')
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE nspname = {schema}::name AND relname = {table}::name AND relkind = 'r'
 """
@@ -59,17 +65,19 @@ SELECT format('%I.%I', nspname, relname),
             AND (typcategory IN ('S', 'A') OR typname IN ('uuid', 'json', 'jsonb')))
 """
 _HIDDEN_WRITER = r"""
-SELECT CASE
-    WHEN EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'
-        AND (confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r'))) THEN 'a foreign key'
-    WHEN EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid) THEN 'a request to its parent'
-    WHEN EXISTS (SELECT FROM pg_depend WHERE refobjid = c.oid
-        AND classid IN ('pg_rewrite'::regclass, 'pg_proc'::regclass)) THEN 'a view or a function'
-    WHEN EXISTS (SELECT FROM pg_proc WHERE oid >= 16384
-        AND prosrc ~* '\m(delete|truncate|update|merge|execute)\M') THEN 'a function'
-    WHEN EXISTS (SELECT FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL
-        AND client_addr IS NULL AND application_name <> 'straybit') THEN 'a local session'
-    ELSE '' END
+SELECT EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'
+        AND (confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r')))
+    OR EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid)
+    OR EXISTS (SELECT FROM pg_depend WHERE refobjid = c.oid
+        AND classid IN ('pg_rewrite'::regclass, 'pg_proc'::regclass))
+    OR EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND strpos(lower(prosrc), lower(relname)) > 0
+        AND prosrc ~* '\m(delete|truncate|update|merge)\M')
+"""
+# Each dropped table is a deleted row of pg_class.
+_EDITS = """
+SELECT current_setting('track_counts')::bool, pg_stat_get_tuples_deleted('pg_class'::regclass),
+    coalesce(sum(pg_stat_get_tuples_deleted(c.oid)), 0),
+    coalesce(sum(pg_stat_get_tuples_updated(c.oid)), 0)
 """
 
 _Ask = Callable[[str], SqlResult]
@@ -82,26 +90,60 @@ class _Table(NamedTuple):
     key_columns: str | None
     layout: int
     last_reset: str | None
-    has_other_sessions: bool
     file_number: str
+    times: Sequence[str]
+    """An expression for each column that may have a time."""
 
 
 def read_table(ask: _Ask, dataset: Dataset, sample: Sample) -> Parts:
     """Read the first rows by primary key. A standby has no copy of an unlogged table."""
+    table = _find_table(ask, dataset, sample)
+    if table.is_unlogged and table.is_on_standby:
+        return {}
+    try:
+        return {UNSHARDED: _read_rows(ask, table, sample)}
+    except NoTableError:
+        raise MissingDatasetError from None
+
+
+def summarize_table(
+    ask: _Ask, dataset: Dataset, sample: Sample, *, count: int, timeout_s: float
+) -> Buckets:
+    """See `Summarizer`."""
+    table = _find_table(ask, dataset, sample)
+    ask(f"SET statement_timeout = '{timeout_s + 3:.0f}s'")
+    key = _hash(table.key_columns or "t.*")
+    columns = f"{key} AS key, {_hash('t.*')} AS value, t.xmin::text::bigint AS version"
+    try:
+        rows, _ = ask(f"""
+            SELECT abs(mod(key, {count})), count(*), sum(key), sum(value), sum(version)
+            FROM (SELECT {columns} FROM ONLY {table.sql_name} t OFFSET 0) r GROUP BY 1
+        """)
+    except NoTableError:
+        raise MissingDatasetError from None
+    return {
+        number: Bucket(size, int(keys), int(values), (int(versions), table.layout))
+        for number, size, keys, values, versions in rows
+    }
+
+
+def count_edits(ask: _Ask, dataset: Dataset) -> Edits:
+    """See `EditCounter`. A clean restart keeps the counts."""
+    ((is_counting, drops, deleted, updated),) = ask(_EDITS + _name_table(dataset)).rows
+    if not is_counting:
+        raise OSError("`track_counts` is off")
+    return Edits(removed=int(deleted), updated=int(updated), drops=drops)
+
+
+def _find_table(ask: _Ask, dataset: Dataset, sample: Sample) -> _Table:
     _, schema, name = dataset.path
     ask(_SESSION)
     rows, _ = ask(_TABLE.format(schema=_text(schema), table=_text(name)))
     if not rows:
         raise MissingDatasetError
     table = _Table(*rows[0])
-    if table.is_unlogged and table.is_on_standby:
-        return {}
     (first_key,) = sample.keys.setdefault(UNSHARDED, [table.key_columns])
-    table = table._replace(key_columns=table.key_columns or first_key)  # a restore may lack it
-    try:
-        return {UNSHARDED: _read_rows(ask, table, sample)}
-    except NoTableError:
-        raise MissingDatasetError from None
+    return table._replace(key_columns=table.key_columns or first_key)  # a restore may lack it
 
 
 def read_texts(ask: _Ask, dataset: Dataset) -> list[str]:
@@ -120,15 +162,19 @@ def find_texts(ask: _Ask, dataset: Dataset, marker: str) -> list[FoundText]:
     return [FoundText(f"the table {dataset.name}", text) for (text,) in rows]
 
 
-def find_hidden_writer(ask: _Ask, dataset: Dataset) -> str:
+def has_hidden_writer(ask: _Ask, dataset: Dataset) -> bool:
     """See `TableReader`."""
-    return _ask_about(ask, dataset, _HIDDEN_WRITER)[0]
+    return bool(_ask_about(ask, dataset, _HIDDEN_WRITER)[0])
+
+
+def _name_table(dataset: Dataset) -> str:
+    _, schema, name = dataset.path
+    return _NAMED.format(schema=_text(schema), table=_text(name))
 
 
 def _ask_about(ask: _Ask, dataset: Dataset, selection: str) -> Sequence[str]:
-    _, schema, name = dataset.path
     ask(_SESSION)
-    rows, _ = ask(selection + _NAMED.format(schema=_text(schema), table=_text(name)))
+    rows, _ = ask(selection + _name_table(dataset))
     if not rows:
         raise MissingDatasetError
     return rows[0]
@@ -151,8 +197,17 @@ def _read_rows(ask: _Ask, table: _Table, sample: Sample) -> Contents:
         survives_clean_stop=True,
         lifetime=table.last_reset,
         identity=table.file_number,
-        other_writer="another session" if table.has_other_sessions else "",
+        expiries=_read_expiries(ask, table, sample),
+        has_keys=bool(table.key_columns),
     )
+
+
+def _read_expiries(ask: _Ask, table: _Table, sample: Sample) -> Expiries:
+    if not (times := list(filter(names_expiry, table.times))):
+        return {}
+    source, now = f"ONLY {table.sql_name}", "extract(epoch FROM now())"
+    rows, _ = ask(select_expiries(source, times, now=now, max_rows=sample.max_count))
+    return {int(due): amount for due, amount in rows}
 
 
 def _hash(columns: str) -> str:

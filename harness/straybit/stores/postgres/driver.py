@@ -20,16 +20,27 @@ from straybit.chaos.workload.connections.transactions import AbortedError
 from straybit.stores.capabilities import BackupPlanner, BackupStressor, Flusher, LogDriver
 from straybit.stores.driver import FollowerError, LoginError
 from straybit.stores.listeners import Listener
+from straybit.stores.own_data.buckets import Buckets
 from straybit.stores.own_data.contents import (
+    EditCounter,
+    Edits,
     FoundText,
     MissingDatasetError,
     Parts,
     Sample,
+    Summarizer,
     TableReader,
 )
 from straybit.stores.own_data.objects import Inventory, ObjectReader
 from straybit.stores.postgres import objects, patroni
-from straybit.stores.postgres.contents import find_hidden_writer, find_texts, read_table, read_texts
+from straybit.stores.postgres.contents import (
+    count_edits,
+    find_texts,
+    has_hidden_writer,
+    read_table,
+    read_texts,
+    summarize_table,
+)
 from straybit.stores.postgres.survey import DATABASES, PostgresSurveyor
 from straybit.stores.references import LoginSource
 from straybit.stores.settings import DEFAULT, Port, StoreSettings
@@ -168,6 +179,8 @@ class PostgresDriver(
     BackupPlanner,
     BackupStressor,
     TableReader,
+    Summarizer,
+    EditCounter,
     ObjectReader,
 ):
     """A standby answers reads, and refuses writes."""
@@ -258,6 +271,18 @@ class PostgresDriver(
         except _NoDatabaseError:
             raise MissingDatasetError from None
 
+    def summarize(
+        self, dataset: Dataset, sample: Sample, *, count: int, timeout_s: float
+    ) -> Buckets:
+        """See Summarizer."""
+        self._move_to(dataset)
+        return summarize_table(self.ask, dataset, sample, count=count, timeout_s=timeout_s)
+
+    def count_edits(self, dataset: Dataset) -> Edits:
+        """See EditCounter."""
+        self._move_to(dataset)
+        return count_edits(self.ask, dataset)
+
     def read_texts(self, dataset: Dataset) -> list[str]:
         """See TableReader."""
         self._move_to(dataset)
@@ -268,10 +293,10 @@ class PostgresDriver(
         self._move_to(dataset)
         return find_texts(self.ask, dataset, marker)
 
-    def find_hidden_writer(self, dataset: Dataset) -> str:
+    def has_hidden_writer(self, dataset: Dataset) -> bool:
         """See TableReader."""
         self._move_to(dataset)
-        return find_hidden_writer(self.ask, dataset)
+        return has_hidden_writer(self.ask, dataset)
 
     def backup_values(self, source: LoginSource) -> Mapping[str, str]:
         """See BackupPlanner."""

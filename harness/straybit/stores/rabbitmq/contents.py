@@ -10,6 +10,7 @@ from straybit.stores.driver import ServerError
 from straybit.stores.own_data.contents import (
     UNSHARDED,
     Contents,
+    Edits,
     MissingDatasetError,
     Parts,
 )
@@ -17,14 +18,17 @@ from straybit.stores.rabbitmq.status import COUNT_QUERY, QUORUM_TIMEOUT_MS
 from straybit.stores.rabbitmq.survey import TRANSIENT, USERS_QUEUES
 
 # The usual statistics of a quorum queue are seconds old. Of a stream, only its existence counts.
+# A classic queue's rate of egress is above zero once a client or an expiry has taken a message.
+# A purge leaves it at zero.
 _STATES = """
 Has = fun (Queue, Rule) -> rabbit_policy:get(Rule, Queue) /= undefined
   orelse lists:keymember(<<"x-", Rule/binary>>, 1, amqqueue:get_arguments(Queue)) end,
 Ask = fun
   (rabbit_classic_queue, Process) when node(Process) == node() ->
-    {ok, [{_, Total}, {_, Persistent}, {_, Consumers}]} =
-      gen_server2:call(Process, {info, [messages, messages_persistent, consumers]}, Timeout),
-    #{depth => Total, transient => Total - Persistent, consumers => Consumers,
+    Question = {info, [messages, messages_persistent, backing_queue_status]},
+    {ok, [{_, Total}, {_, Persistent}, {_, Status}]} = gen_server2:call(Process, Question, Timeout),
+    #{depth => Total, transient => Total - Persistent,
+      has_egress => proplists:get_value(avg_egress_rate, Status, 0) > 0,
       process => erlang:phash2({os:getpid(), erlang:system_info(creation), Process})};
   (rabbit_quorum_queue, {Group, _}) ->
     case whereis(Group) /= undefined andalso ra:consistent_query({Group, node()}, Count, Timeout) of
@@ -35,9 +39,17 @@ Ask = fun
   (rabbit_classic_queue, _) -> elsewhere;
   (_, _) -> #{}
 end,
-[[Vhost, Name, Has(Queue, <<"message-ttl">>),
+Consumed = fun (Queue) -> try rabbit_amqqueue:consumers(Queue) /= [] catch _:_ -> false end end,
+Taken = try lists:sum([Value
+  || {Labels, Counters} <- maps:to_list(rabbit_global_counters:overview()),
+  string:find(io_lib:format("~w", [Labels]), "rabbit_quorum_queue") /= nomatch,
+  {Counter, Value} <- maps:to_list(Counters),
+  lists:member(Counter, [messages_dead_lettered_expired_total,
+    messages_delivered_get_manual_ack_total, messages_delivered_get_auto_ack_total])])
+catch _:_ -> 0 end,
+[Taken, [[Vhost, Name, Has(Queue, <<"message-ttl">>) orelse Consumed(Queue),
   try Ask(amqqueue:get_type(Queue), amqqueue:get_pid(Queue)) catch _:_ -> silent end]
-  || {Vhost, Name, Queue} <- Queues]
+  || {Vhost, Name, Queue} <- Queues]]
 """
 
 
@@ -46,8 +58,8 @@ class QueueDepths:
 
     def __init__(self, evaluate: Callable[[str], Any]) -> None:
         variables = f"{USERS_QUEUES}, {COUNT_QUERY}, Timeout = {QUORUM_TIMEOUT_MS}"
-        rows = evaluate(f"{variables}, {_STATES}")
-        self._states = {(vhost, name): (has_ttl, state) for vhost, name, has_ttl, state in rows}
+        self._taken_from_quorums, rows = evaluate(f"{variables}, {_STATES}")
+        self._states = {(vhost, name): (is_used, state) for vhost, name, is_used, state in rows}
         self.taken: set[str] = set()
 
     def take(self, dataset: Dataset) -> Parts:
@@ -56,18 +68,21 @@ class QueueDepths:
         vhost, name = dataset.path
         if (vhost, name) not in self._states:
             raise MissingDatasetError
-        has_ttl, state = self._states[vhost, name]
+        is_used, state = self._states[vhost, name]
         if state == "silent":
             raise ServerError("the queue does not answer")
         if state == "elsewhere":
             return {}
         is_transient = bool(state.get("transient")) or dataset.volatility == TRANSIENT
-        # Any message may have a TTL of its own, so only a queue that a restart empties is judged.
-        is_idle = dataset.volatility and not (has_ttl or state.get("consumers"))
         contents = Contents(
             size=state.get("depth"),
             is_volatile=is_transient and dataset.copies == 1,
             lifetime=state.get("process"),
-            other_writer="" if is_idle else "a consumer or a TTL",
+            other_writer="a consumer or a TTL" if is_used or state.get("has_egress") else "",
         )
         return {UNSHARDED: contents}
+
+    def count_edits(self, dataset: Dataset) -> Edits:
+        """See `EditCounter`. A node counts the expiries and the gets of all quorum queues."""
+        is_quorum = dataset.settings["queue_type"] == "quorum"
+        return Edits(consumed=self._taken_from_quorums if is_quorum else 0)

@@ -16,7 +16,8 @@ from straybit.chaos.workload.connections.limits import Limit
 from straybit.stores.broker import MAX_COPIES, BrokerDriver
 from straybit.stores.driver import FollowerError, LoginError, ServerError
 from straybit.stores.own_data.contents import (
-    DatasetReader,
+    EditCounter,
+    Edits,
     Parts,
     Sample,
 )
@@ -86,7 +87,7 @@ class RabbitSettings(StoreSettings, frozen=True, kw_only=True):
         return TLS_PORT if self.tls and not self.port else super().port_of(service)
 
 
-class RabbitDriver(BrokerDriver[RabbitSettings, Channel], DatasetReader):
+class RabbitDriver(BrokerDriver[RabbitSettings, Channel], EditCounter):
     """Each node serves every queue, and passes the requests on to its leader."""
 
     settings_type = RabbitSettings
@@ -207,6 +208,12 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel], DatasetReader):
             except ServerError as error:  # that is about the node, and not about this queue
                 raise OSError(str(error)) from None
         return self._depths.take(dataset)
+
+    def count_edits(self, dataset: Dataset) -> Edits:
+        """See EditCounter. It answers as of the last read."""
+        if self._depths is None:
+            self._depths = QueueDepths(self._evaluate)
+        return self._depths.count_edits(dataset)
 
     def surveyor(self) -> RabbitSurveyor:
         """See Driver."""

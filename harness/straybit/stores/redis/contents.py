@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -11,11 +12,14 @@ from typing import Any, NamedTuple
 import redis
 
 from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.buckets import Buckets, add_up
 from straybit.stores.own_data.contents import (
     EXPIRING,
+    MANY,
     MAX_FOUND_TEXTS,
     UNSHARDED,
     Contents,
+    Edits,
     FoundText,
     Item,
     Parts,
@@ -24,10 +28,12 @@ from straybit.stores.own_data.contents import (
 )
 from straybit.stores.surveyor import OWN_PREFIX
 
-MAX_STRING_BYTES = 4096
-MAX_ELEMENTS = 100
+MAX_STRING_BYTES = 65_536
+MAX_ELEMENTS = 1_000
 """Of a longer value, only the length and the beginning count. A hash or a set has no beginning."""
 PIPELINE_KEYS = 250
+MAX_SUMMED_KEYS = 1_000_000
+"""A scan may return a key twice, so straybit has to remember each."""
 MAX_SEARCHED_KEYS = 20_000
 
 _Command = tuple[object, ...]
@@ -62,6 +68,13 @@ _SEARCHES: dict[bytes, _Command] = {
 }
 _VARYING = re.compile(r"[\da-f]{8}-[\da-f-]{27}|[^\W_]*\d[^\W_]*")
 _OF_A_MODULE = _Type("EXISTS", "EXISTS")
+_CALLS = re.compile(r"(?m)^cmdstat_(\w+):calls=(\d+)")
+# Scripts count with the commands that they call.
+_DELETION = re.compile("del|unlink|migrate|swapdb")
+_CONSUMPTION = re.compile(r"b?[lrsz]m?pop\w*|b?[ls]move|b?rpoplpush|getdel")
+_SINGLE_REMOVAL = re.compile(
+    r"[lsz]rem\w*|hdel|hgetdel|ltrim|rename\w*|\w*expire\w*|p?setex|getex|\w+store"
+)
 
 
 class DatabaseReader:
@@ -69,6 +82,7 @@ class DatabaseReader:
 
     def __init__(self, connection: redis.Connection) -> None:
         self._connection = connection
+        self._is_abridged = False
 
     def _ask_all(self, commands: Sequence[_Command]) -> list[Any]:
         """Return the reply to each, or its error: a key may have changed its type meanwhile."""
@@ -99,7 +113,41 @@ class DatabaseReader:
         for start in range(0, len(keys), PIPELINE_KEYS):
             items |= self._read_keys(keys[start : start + PIPELINE_KEYS])
         writer = _find_expiry(info, dataset.name)
-        return {part: Contents(items=items, is_sample=is_sample, other_writer=writer)}
+        contents = Contents(
+            items=items, is_sample=is_sample, other_writer=writer, is_abridged=self._is_abridged
+        )
+        return {part: contents}
+
+    def summarize(self, dataset: Dataset, *, count: int, timeout_s: float) -> Buckets:
+        """See `Summarizer`. A script could hash on the server, but may be forbidden."""
+        self._select(dataset)
+        return add_up(self._read_all(), count=count, timeout_s=timeout_s)
+
+    def _read_all(self) -> Iterator[tuple[bytes, bytes]]:
+        if self._ask("DBSIZE") > MAX_SUMMED_KEYS:
+            raise OSError(f"it has over {MAX_SUMMED_KEYS:,} keys")
+        seen: set[int] = set()
+        keys = self._scan()
+        while batch := list(itertools.islice(keys, PIPELINE_KEYS)):
+            for key, item in self._read_keys(batch).items():
+                if item != EXPIRING and hash(key) not in seen:
+                    seen.add(hash(key))
+                    yield key, repr(item.digest).encode()
+
+    def count_edits(self) -> Edits:
+        """See `EditCounter`. The server counts calls, for all databases together."""
+        statistics = str(self._ask("INFO", "commandstats"), errors="replace")
+        calls = Counter({name: int(count) for name, count in _CALLS.findall(statistics)})
+
+        def count(commands: re.Pattern[str]) -> int:
+            return sum(calls[name] for name in filter(commands.fullmatch, calls))
+
+        return Edits(
+            removed=count(_DELETION) * MANY + count(_SINGLE_REMOVAL),
+            updated=calls.total() * MANY,  # straybit's own SET looks like any other
+            consumed=count(_CONSUMPTION),
+            wipes=calls["flushall"] + calls["flushdb"],
+        )
 
     def _select(self, dataset: Dataset) -> tuple[dict[str, str], str]:
         """Return the server's INFO, and the name of its part."""
@@ -145,6 +193,8 @@ class DatabaseReader:
             _read_of(key, types[key], size) for key, size in zip(lasting, lengths, strict=True)
         ]
         for key, length, value in zip(lasting, lengths, self._ask_all(reads), strict=True):
+            limit = MAX_STRING_BYTES if types[key].read == "GETRANGE" else MAX_ELEMENTS
+            self._is_abridged |= isinstance(length, int) and length > limit
             items[key] = Item(digest_of(repr((length, _canonical(value, types[key]))).encode()))
         return items
 

@@ -12,7 +12,7 @@ import shlex
 import socket
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import Any, ClassVar
 
 import redis
@@ -33,10 +33,14 @@ from straybit.stores.capabilities import (
 from straybit.stores.driver import FollowerError, LoginError, before_sending
 from straybit.stores.keys import BATCH, KeyDriver, batches_of
 from straybit.stores.listeners import Listener
+from straybit.stores.own_data.buckets import Buckets
 from straybit.stores.own_data.contents import (
+    EditCounter,
+    Edits,
     FoundText,
     Parts,
     Sample,
+    Summarizer,
     TextFinder,
 )
 from straybit.stores.redis.contents import DatabaseReader
@@ -98,6 +102,8 @@ class RedisDriver(
     BackupPlanner,
     BackupStressor,
     TextFinder,
+    Summarizer,
+    EditCounter,
 ):
     """Only a cluster redirects. Elsewhere, a replica answers reads, and is sent no writes.
 
@@ -106,6 +112,7 @@ class RedisDriver(
 
     settings_type = RedisSettings
     item_noun = "key"
+    counts_own_edits = True
     only_leaders_write = True
     max_batch = BATCH
     _is_cluster = False
@@ -347,10 +354,28 @@ class RedisDriver(
             raise FollowerError
 
     def read_dataset(self, dataset: Dataset, sample: Sample) -> Parts:
-        """See DatasetReader. The server's refusal may name a key, which may be a secret."""
+        """See DatasetReader."""
+        with self._reading() as reader:
+            return reader.read(dataset, sample)
+
+    def summarize(
+        self, dataset: Dataset, sample: Sample, *, count: int, timeout_s: float
+    ) -> Buckets:
+        """See Summarizer."""
+        with self._reading() as reader:
+            return reader.summarize(dataset, count=count, timeout_s=timeout_s)
+
+    def count_edits(self, dataset: Dataset) -> Edits:
+        """See EditCounter."""
+        with self._reading() as reader:
+            return reader.count_edits()
+
+    @contextmanager
+    def _reading(self) -> Iterator[DatabaseReader]:
+        """The server's refusal may name a key, which may be a secret."""
         with self._request() as connection:
             try:
-                return DatabaseReader(connection).read(dataset, sample)
+                yield DatabaseReader(connection)
             except NoPermissionError:
                 raise LoginError("the user may not read all keys") from None
 

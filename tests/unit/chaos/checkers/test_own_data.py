@@ -100,15 +100,18 @@ DROP = Wipe("web", "DROP TABLE notes")
         ({"wipe": DROP, "is_explained": True}, STARTED, "harm"),
         ({"wipe": DROP, "is_explained": True, "size_after": 5}, STARTED, "doubt"),
         ({"only_grew": True, "size_after": 5}, BLIND, "harm"),
-        ({"only_grew": True, "same_values": 1, "size_after": 1}, BLIND, "harm"),
         ({"discarded_with": Place.LAYER, "same_values": 5, "missing": 0}, BLIND, "harm"),
         ({"wipe": DROP, "is_explained": True, "same_values": 1, "size_after": 1}, STARTED, "harm"),
         ({"is_explained": True}, STARTED, None),
         ({}, STARTED, "harm"),
-        ({"other_writer": "a foreign key"}, STARTED, "doubt"),
-        ({}, BLIND, "doubt"),
-        ({"was_replaced": True}, BLIND, "harm"),
-        ({"only_grew": True}, BLIND, "harm"),
+        ({"other_writer": "a consumer"}, BLIND, None),
+        ({}, BLIND, "harm"),
+        ({"is_counted": True}, BLIND, "harm"),
+        ({"is_counted": True}, ApplicationActivity(why_unread="TLS"), None),
+        ({"is_counted": True, "same_values": 1}, BLIND, None),
+        ({"is_counted": False, "same_values": 1}, BLIND, "harm"),
+        ({"was_replaced": True, "is_explained": True}, BLIND, "harm"),
+        ({"was_replaced": True, "is_explained": True, "is_routine": True}, BLIND, None),
         ({"was_replaced": True, "is_explained": True}, ApplicationActivity(), None),
     ],
 )
@@ -121,6 +124,17 @@ def test_rows_that_are_missing_beside_an_application(facts, application, verdict
     )
     harms = judge_own_data(check, outage_history())
     assert next(("doubt" if harm.excuse else "harm" for harm in harms), None) == verdict
+
+
+@pytest.mark.parametrize(("is_sample", "is_incomplete"), [(True, False), (False, True)])
+def test_what_was_not_compared_whole_is_named(is_sample, is_incomplete):
+    """A result with such a sentence is only partly checked."""
+    history = outage_history(probes=[probe(0, 1)], workloads=[StoreLayout(name="db")])
+    change = DatasetChange(dataset=Dataset("table", "notes"), is_sample=is_sample)
+    check = OwnDataCheck(store="db", item="row", changes=(change,), is_incomplete=is_incomplete)
+    history.own_data = (check,)
+    (sentence,) = record_data(history, zero=0).own_unread
+    assert sentence.startswith("straybit compared only ")
 
 
 @pytest.mark.parametrize(

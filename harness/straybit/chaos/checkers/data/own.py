@@ -163,6 +163,11 @@ class OwnDataFindings(DataFindings):
                 names = name_datasets([change.dataset for change in unread])
                 reason = unread[0].why_unread
                 yield f"straybit could not check {names} in {check.owner} ({reason})"
+            if samples := [change.dataset for change in check.changes if change.is_sample]:
+                names = name_datasets(samples)
+                yield f"straybit compared only a sample of {names} in {check.owner}"
+            if check.is_incomplete:
+                yield f"straybit compared only some of your data in {check.owner}"
             if check.files and (reason := check.files.why_unread):
                 yield f"straybit could not check the files of {check.store} ({reason})"
 
@@ -217,7 +222,7 @@ def _describe_amount(check: OwnDataCheck) -> str:
         line = f"straybit found none of your own data to compare in {check.store}"
         return "; ".join([line, *check.omissions])
     amounts = []
-    if sampled := sum(change.sampled for change in changes):
+    if sampled := sum(change.compared for change in changes):
         share = "a sample of " if any(change.is_sample for change in changes) else ""
         amounts.append(f"compared {share}{count_of(sampled, check.item)}")
     counted = sum(change.size or 0 for change in changes)

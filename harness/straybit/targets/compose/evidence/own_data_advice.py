@@ -10,7 +10,7 @@ from posixpath import dirname
 from straybit.chaos.checkers.data.own import MAX_LINES, OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.own_data import DatasetHarm
+from straybit.chaos.checkers.own_data import CRASHES, DatasetHarm
 from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.history.advice import CauseLine, RemedyLine, remedy_lines
 from straybit.chaos.history.own_data import OwnDataCheck
@@ -20,7 +20,6 @@ from straybit.targets.compose.evidence.original_data import ServiceFolder
 from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes
 
 _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
-_CRASHES = frozenset({"Kill", "PowerLoss", "Reboot"})
 
 
 class OwnDataAdvice:
@@ -42,7 +41,7 @@ class OwnDataAdvice:
         has_peers = self._survey is not None and len(self._survey.nodes) > 1
         if harm.dataset.copies == 1 and has_peers and kinds & _LOSSES_OF_A_NODE:
             return SINGLE_COPY
-        if harm.dataset.fragility and kinds & _CRASHES:
+        if harm.dataset.fragility and kinds & CRASHES:
             return harm.dataset.fragility
         return harm.dataset.volatility if harm.risk is Risk.LOST_OLD_DATA else ""
 

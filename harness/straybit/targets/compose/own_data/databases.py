@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import cached_property
@@ -10,37 +10,36 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.history.own_data import ApplicationActivity, DatasetChange, OwnDataCheck
 from straybit.chaos.history.survey import Dataset
 from straybit.engine.state.readers.sqlite_image import NoDatabaseError
 from straybit.stores.own_data.comparison import Comparison, Reading, prefer_original
-from straybit.stores.own_data.contents import UNSHARDED
+from straybit.stores.own_data.contents import UNSHARDED, Edits
+from straybit.stores.own_data.explanation import Explainer
+from straybit.stores.own_data.habits import REST_S, Habits
 from straybit.stores.own_data.sqlite import MAX_TABLES, SqliteContents, read_database
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.own_data.files import find_discarded
 from straybit.targets.compose.own_data.reader import read_sqlite
-from straybit.targets.compose.own_data.witness import find_started
-
-TELLING_GROWTHS = 2
-"""A queue, too, may be longer at one reading than at the last."""
+from straybit.targets.compose.store_drivers.starts import find_started
 
 _UNREADABLE = f"it needs the application's own SQLite, or comes after the first {MAX_TABLES} tables"
 _NO_TRAFFIC = "it cannot see the statements that go to SQLite"
 
 
 class SqliteFile:
-    """A database in the container `name`. It learns which of its tables only grow."""
+    """A database in the container `name`. It learns what its tables lose without a fault."""
 
     def __init__(self, services: ComposeServices, name: str, path: str) -> None:
         self.services = services
         self.name = name
         self.path = path
+        self.habits: dict[str, Habits] = defaultdict(Habits)
         self._last = SqliteContents()
-        self._growths: Counter[str] = Counter()
-        self._shrunk: set[str] = set()
 
     def dataset(self, table: str) -> Dataset:
         """Return a table with its name for `exempt`."""
@@ -60,19 +59,29 @@ class SqliteFile:
     def read_at_rest(self) -> SqliteContents:
         """Read it without a fault. Raises OSError and BackendError."""
         earlier, self._last = self._last, self.read(self.services.inspect(self.name))
-        for table in earlier.tables.keys() & self._last.tables.keys():
-            old, new = earlier.tables[table], self._last.tables[table]
-            if (new.size or 0) > (old.size or 0):
-                self._growths[table] += 1
-            if not old.items.keys() <= new.items.keys():
-                self._shrunk.add(table)
+        if earlier.max_rows == self._last.max_rows:
+            for table in earlier.tables.keys() & self._last.tables.keys():
+                self.habits[table].add(
+                    self.reading(earlier, table), self.reading(self._last, table)
+                )
         return self._last
 
-    @property
-    def growing(self) -> set[str]:
-        """See `DatasetChange.only_grew`."""
-        grown = {table for table, count in self._growths.items() if count >= TELLING_GROWTHS}
-        return grown - self._shrunk
+    def read_before_trial(self) -> SqliteContents:
+        """Read it twice, so that a queue shows as one. Raises OSError and BackendError."""
+        try:
+            first = self.read_at_rest()
+            LIVE.pause(max(0.0, first.at + REST_S - LIVE.now()))
+            return self.read_at_rest()
+        finally:
+            self._last = SqliteContents()  # a fault follows
+
+    def reading(self, contents: SqliteContents, table: str) -> Reading:
+        """Return one of its tables."""
+        if table in contents.tables:
+            return Reading(contents.at, parts={self.name: {UNSHARDED: contents.tables[table]}})
+        if table in contents.unread:
+            return Reading(contents.at, unreached={self.name: _UNREADABLE})
+        return Reading(contents.at, lacking={self.name})
 
 
 class DatabaseWatch:
@@ -88,12 +97,14 @@ class DatabaseWatch:
         self._why_unread = ""
         self._before = SqliteContents()
         try:
-            self._before = file.read_at_rest()
+            self._before = file.read_before_trial()
         except (OSError, BackendError) as error:
             self._why_unread = str(error)
         if self._before.damage:
             self._why_unread = f"it was damaged before the fault: {self._before.damage}"
-        self._growing = file.growing
+        self._explainers = {
+            table: Explainer(file.habits[table], self._before.at) for table in self._before.tables
+        }
         self._comparisons: dict[str, Comparison] = {}
         self._at_disaster: SqliteContents | None = None
 
@@ -112,9 +123,11 @@ class DatabaseWatch:
     def _start_comparisons(self) -> None:
         self._comparisons = {}
         for table in self._before.tables:
-            comparison = Comparison(self._file.dataset(table), self._reading(self._before, table))
+            self._explainers[table].start_over()
+            before = self._file.reading(self._before, table)
+            comparison = Comparison(self._file.dataset(table), before)
             if self._at_disaster is not None:
-                now = self._reading(self._at_disaster, table)
+                now = self._file.reading(self._at_disaster, table)
                 if now.lacking:
                     continue
                 comparison.keep_resting(now)
@@ -136,6 +149,7 @@ class DatabaseWatch:
             item="row",
             changes=tuple(changes),
             omissions=(unchecked,) if unchecked else (),
+            other_writer=service_of(self._file.name),
             has_restarted=bool(started),
             service=service_of(self._file.name),
             application=ApplicationActivity(started=started, why_unread=_NO_TRAFFIC),
@@ -144,7 +158,8 @@ class DatabaseWatch:
     def _find_changes(self, *, has_started: bool) -> Iterator[DatasetChange]:
         file, before, census = self._file, self._before, self._census
         details = self._services.inspect(file.name)
-        is_discarded = census.point_of(file.path) in find_discarded(self._services, census, details)
+        discarded = find_discarded(self._services, census, details)
+        is_discarded = census.point_of(file.path) in discarded
         place = census.place_of(file.path) if is_discarded else None
         if self._why_unread:
             why_unread = "" if is_discarded else self._why_unread
@@ -167,13 +182,17 @@ class DatabaseWatch:
 
         for table in sorted(before.unread):
             yield DatasetChange(dataset=file.dataset(table), why_unread=_UNREADABLE)
+        log = f"{file.path}-wal"  # a mount of the file alone leaves its log in the container
+        has_lost_log = log in census.all_files and census.point_of(log) in discarded
         for table, comparison in self._comparisons.items():
-            now = self._reading(after, table)
-            change = comparison.add(now, restarted=())
-            change = replace(change, discarded_with=place, only_grew=table in self._growing)
+            now = file.reading(after, table)
+            change = replace(comparison.add(now, restarted=()), discarded_with=place)
+            if has_lost_log and change.lost and not (place or change.has_kept_newer):
+                change = replace(change, discarded_with=census.place_of(log))
             if has_started and change.was_replaced and not (place or self._at_disaster):
-                change = prefer_original(change, self._reading(self._original, table), now)
-            yield change
+                change = prefer_original(change, file.reading(self._original, table), now)
+            self._explainers[table].add(now)
+            yield self._explainers[table].explain(change, requested=Edits(), counted=None)
 
     @cached_property
     def _original(self) -> SqliteContents:
@@ -182,11 +201,3 @@ class DatabaseWatch:
             with suppress(OSError):
                 return self._file.read(details, self._before)
         return SqliteContents()
-
-    def _reading(self, contents: SqliteContents, table: str) -> Reading:
-        name = self._file.name
-        if table in contents.tables:
-            return Reading(parts={name: {UNSHARDED: contents.tables[table]}})
-        if table in contents.unread:
-            return Reading(unreached={name: _UNREADABLE})
-        return Reading(lacking={name})

@@ -10,9 +10,11 @@ import math
 import re
 from collections import deque
 from collections.abc import Iterable, Iterator
+from functools import reduce
 from typing import NamedTuple
 
 from straybit.chaos.history.survey import Dataset
+from straybit.stores.own_data.contents import MANY, Edits
 from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
@@ -22,7 +24,12 @@ MAX_WORDS = 200_000
 OVERLAP_BYTES = 4_096
 """A statement may arrive in pieces."""
 
-_CHANGE = re.compile(rb"(?i)(?:DELETE|TRUNCATE|DROP|UPDATE|REPLACE|MERGE|ALTER|RENAME)\b")
+_VERBS = {
+    Edits(removed=MANY): re.compile(rb"(?i)(?:DELETE|TRUNCATE|REPLACE|MERGE)\b"),
+    Edits(updated=MANY): re.compile(rb"(?i)UPDATE\b"),
+    Edits(removed=MANY, drops=1): re.compile(rb"(?i)(?:DROP|ALTER|RENAME)\b"),
+}
+"""What a request with each of these words may do."""
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 _PART = rb"""(?:"[^"\0]+"|`[^`\0]+`|[\w$\x80-\xff]+)"""
 _NAME = rb"%s(?:\.%s)*" % (_PART, _PART)
@@ -56,7 +63,8 @@ class StatementLog:
     def __init__(self) -> None:
         self.wipes: deque[SeenWipe] = deque(maxlen=MAX_WIPES)
         self.blind_at: dict[str, float] = {}
-        self._words: set[bytes] = set()
+        self._words: dict[Edits, set[bytes]] = {edits: set() for edits in _VERBS}
+        self._sent_at: dict[Edits, float] = {}
         self._tails: dict[tuple[str, int], bytes] = {}
 
     def add(self, events: Iterable[TrafficEvent]) -> None:
@@ -85,21 +93,31 @@ class StatementLog:
             self.blind_at[f"a request of {caller} was too long to be recorded"] = event.t
 
         data = (tail or b"") + event.data
-        if _CHANGE.search(data):
-            self._note_words(data)
-            for verb, name in _find_wipes(data, new_from=len(tail or b"")):
-                self.wipes.append(SeenWipe(caller, event.t, verb, name))
+        kinds = [edits for edits, verbs in _VERBS.items() if verbs.search(data)]
+        for edits in kinds:
+            self._sent_at[edits] = event.t
+            self._note_words(self._words[edits], data)
+        for verb, name in _find_wipes(data, new_from=len(tail or b"")) if kinds else ():
+            self.wipes.append(SeenWipe(caller, event.t, verb, name))
 
-    def _note_words(self, data: bytes) -> None:
-        if len(self._words) < MAX_WORDS:
-            self._words.update(_WORD.findall(data.lower()))
+    def _note_words(self, words: set[bytes], data: bytes) -> None:
+        if len(words) < MAX_WORDS:
+            words.update(_WORD.findall(data.lower()))
         else:
             self.blind_at["the application has sent more than straybit can remember"] = math.inf
 
-    def may_change(self, dataset: Dataset) -> bool:
-        """Return whether any request that deletes or updates has named a table."""
-        words = _WORD.findall(dataset.path[-1].encode().lower())
-        return self._words.issuperset(words) or any(one.hits(dataset) for one in self.wipes)
+    def find_edits(self, dataset: Dataset) -> Edits:
+        """Return what the requests that have named a table may have done to it."""
+        name = _WORD.findall(dataset.path[-1].encode().lower())
+        kinds = [edits for edits, words in self._words.items() if words.issuperset(name)]
+        if any(wipe.hits(dataset) for wipe in self.wipes if wipe.verb.startswith("DROP")):
+            kinds.append(Edits(removed=MANY, drops=1))
+        return reduce(Edits.plus, kinds, Edits())
+
+    def find_any_edits(self, since: float) -> Edits:
+        """Return what the requests since a time may have done to the rows of other tables."""
+        kinds = (edits for edits, at in self._sent_at.items() if at >= since and not edits.drops)
+        return reduce(Edits.plus, kinds, Edits())
 
 
 def _find_wipes(data: bytes, *, new_from: int) -> Iterator[tuple[str, str]]:

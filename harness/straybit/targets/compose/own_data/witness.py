@@ -12,6 +12,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.own_data import ApplicationActivity, Wipe
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.own_data.comparison import Reading
+from straybit.stores.own_data.contents import Edits
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.trial_links import ComposeLinks
 from straybit.targets.compose.containers.services import ComposeServices
@@ -19,24 +20,9 @@ from straybit.targets.compose.description.links import owner_of
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.own_data.statements import SeenWipe, StatementLog
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.targets.compose.store_drivers.starts import find_started, is_store
 
-
-def is_store(services: ComposeServices, name: str) -> bool:
-    """Return whether a container has a driver, or runs a store that straybit knows."""
-    return service_of(name) in services.description.driven or bool(services.known_store(name))
-
-
-def find_started(services: ComposeServices, since_unix: float) -> tuple[str, ...]:
-    """Return the services and jobs, apart from stores, that have. Raises EngineError."""
-    application = services.application
-    started = set()
-    for name, summary in application.by_name().items():
-        if is_store(services, name) or summary.state == "created":
-            continue
-        details = application.inspect(summary.id)
-        if details and details.state.started_unix > since_unix:
-            started.add(service_of(name))
-    return tuple(sorted(started))
+__all__ = ["StoreTraffic", "StoreWitness", "is_store"]
 
 
 class StoreTraffic:
@@ -136,9 +122,13 @@ class StoreWitness:
         """See `Witness`."""
         return any(wipe.hits(dataset) for wipe in self._routine)
 
-    def explains(self, dataset: Dataset) -> bool:
+    def find_edits(self, dataset: Dataset) -> Edits:
         """See `Witness`."""
-        return self._log.may_change(dataset)
+        return self._log.find_edits(dataset)
+
+    def find_any_edits(self) -> Edits:
+        """See `Witness`."""
+        return self._log.find_any_edits(self._began)
 
     def read_original(self, dataset: Dataset) -> Reading:
         """See `Witness`. It asks only once for each trial."""

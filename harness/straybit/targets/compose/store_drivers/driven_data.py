@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, suppress
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from msgspec.structs import replace
@@ -21,8 +21,9 @@ from straybit.stores.node import StoreRun
 from straybit.stores.own_data.contents import DatasetReader, FoundText, TableReader, TextFinder
 from straybit.stores.own_data.object_watch import ObjectWatch
 from straybit.stores.own_data.objects import ObjectReader
+from straybit.stores.own_data.readers import READ_TIMEOUT_S
 from straybit.stores.own_data.volatile import VolatileData
-from straybit.stores.own_data.watch import FIRST_READ_S, READ_TIMEOUT_S, OwnDataWatch
+from straybit.stores.own_data.watch import FIRST_READ_S, OwnDataWatch, StoreMemory
 from straybit.stores.own_data.weakest import copy_weakest
 from straybit.stores.own_data.witness import Witness
 from straybit.stores.settings import AUTO
@@ -31,6 +32,7 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.store_drivers.driven_survey import describe_gaps
+from straybit.targets.compose.store_drivers.starts import find_started
 
 
 class DrivenData:
@@ -53,6 +55,7 @@ class DrivenData:
         self._last: StoreSurvey | None = None
         self._seen: dict[str, Dataset] = {}
         """A dataset that one test has destroyed still counts for the next."""
+        self._memory = StoreMemory()
         self._announced: set[str] = set()
         self.gaps: list[str] | None = None
         """After the first survey, a sentence for the data of the original that is not tested."""
@@ -171,6 +174,9 @@ class DrivenData:
             connect=self._connect,
             item_noun=driver.item_noun,
             find_writer=self._find_writer,
+            find_test_writer=self._find_test_writer,
+            find_started=partial(find_started, self._services, self._services.clock.unix_now()),
+            memory=self._memory,
             away=away,
             inherited=self._inherited.readings,
             last_outage=lambda node: self._services.last_outages.get(container_of(node)),
@@ -207,14 +213,17 @@ class DrivenData:
             for name in services.names
             if name not in own and (software is None or services.known_store(name) is not software)
         ]
-        if others and self.new_witness is None:
+        if others:
             likeliest = min(others, key=lambda name: services.known_store(name) is not None)
             return f"another service, such as {service_of(likeliest)},"
         if any(services.details[name].host_config.port_bindings for name in own):
             return "a client of its published port"
-        if any(map(services.routes.is_given_out, own)):
-            return "a client of the test"
         writes = services.in_services(description.write)
         if description.traffic or description.reset or writes or description.put:
             return "a command of the description"
-        return ""
+        return self._find_test_writer()
+
+    def _find_test_writer(self) -> str:
+        """Return how the test could write to the store without the application."""
+        own = (container_of(node.name) for node in self._run.nodes)
+        return "a client of the test" if any(map(self._services.routes.is_given_out, own)) else ""

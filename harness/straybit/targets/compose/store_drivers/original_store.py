@@ -24,8 +24,9 @@ from straybit.stores.driver import Driver
 from straybit.stores.node import StoreNode, StoreRun
 from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import DatasetReader
+from straybit.stores.own_data.readers import READ_TIMEOUT_S
 from straybit.stores.own_data.volatile import VolatileData
-from straybit.stores.own_data.watch import READ_TIMEOUT_S, read_few, read_volatile
+from straybit.stores.own_data.watch import read_few, read_volatile
 from straybit.stores.survey import survey_store
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.original_access import reading_original
