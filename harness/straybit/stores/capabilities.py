@@ -35,7 +35,7 @@ class CandidacyQuery(Connection):
 
 
 class CacheSign(NamedTuple):
-    """A clause on why a store may be a cache. Only its own setting makes that certain."""
+    """A clause on why a store may be a cache. A setting or an experiment makes that certain."""
 
     reason: str
     is_certain: bool = False
@@ -47,6 +47,14 @@ class CacheQuery(Connection):
     @abstractmethod
     def find_cache_sign(self) -> CacheSign | None:
         """Return None if it has lasting data, and saves that."""
+
+    @abstractmethod
+    def require_no_jobs(self) -> None:
+        """Raise OSError if anybody takes jobs from it, or it has a queue."""
+
+    @abstractmethod
+    def remove_users_data(self) -> None:
+        """Remove all but straybit's data. This is only for a copy."""
 
 
 class BackupStressor(Connection):

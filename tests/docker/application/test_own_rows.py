@@ -1,7 +1,5 @@
 """The rows in PostgreSQL, beside an application that writes to them."""
 
-import json
-
 import pytest
 from small_applications import (
     POLICY,
@@ -94,14 +92,28 @@ def test_what_the_application_deletes_or_fills_again_is_its_own_business(start):
     assert "a start has wiped it, and it has as many other rows now" in notes
 
 
-def test_a_loss_that_no_request_explains_fails(start, project):
-    """The row is deleted where no proxy can see that. The server waits until its proxy is back."""
-    config = json.loads(project.run(f"docker image inspect {POSTGRES['image']}"))[0]["Config"]
-    command = [*(config.get("Entrypoint") or ()), *config["Cmd"]]
-    db = {**POSTGRES, "entrypoint": ["sh", "-c", 'sleep 3; exec "$$@"', "sh"], "command": command}
-    cluster = start(shop(db=db), DESCRIPTION, volumes=["data"], budget_s=12)
-    with pytest.raises(TrialFailed, match="notes has lost 1 of 3 rows, which no request explains"):
+def test_a_loss_that_nothing_explains_fails(start, project):
+    """No proxy sees the deletion, and the crash takes the server's count of it."""
+    cluster = start(shop(), DESCRIPTION, volumes=["data"], budget_s=12)
+    with pytest.raises(TrialFailed, match="notes has lost 1 of 3 rows, which nothing explains"):
         with cluster.trial(Reboot(stores_late_s=0)):
             project.run(
                 "docker compose exec db psql -U postgres -c 'delete from notes where id = 1'"
             )
+
+
+def test_init_drafts_a_cache_only_if_the_application_fills_it_again(project):
+    """Neither store has a volume. The counter comes back, too, but with another value."""
+    source = f"""
+import redis
+answer = lambda _: [redis.Redis("pages").setnx("page:1", "hi"), redis.Redis("hits").incr("hits")]
+{SERVE}"""
+    store = {"image": "redis:7-alpine", "command": "redis-server --protected-mode no", **POLICY}
+    web = python(source, environment={"A": "redis://pages", "B": "redis://hits"}, **POLICY)
+    project.write({"web": web, "pages": store, "hits": store})
+
+    output = project.init()
+
+    assert "pages is drafted with `cache: true`" in output
+    assert "pages keeps" not in output
+    assert project.description.read_text().count("\n      cache: true\n") == 1

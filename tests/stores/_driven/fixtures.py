@@ -53,15 +53,17 @@ class Driven:
 
         Return a function that tells the harm by dataset, as after a power failure.
         """
-        self.node.incarnation = int
+
         watch = self._new_watch(find_started=lambda: ("web",))
         if has_restarted:
-            self.node.incarnation = object
+            earlier = self.node.incarnation()
+            self.node.incarnation = lambda: earlier + 1
         crash = FaultPeriod(name="Reboot()", description="a reboot", kind="Reboot", began=0.0)
 
         def judge():
             check = watch.compare(away=(), only=None)
-            assert [one.why_unread for one in check.changes if one.why_unread] == []
+            assert check.omissions == ()
+            assert {one.why_unread for one in check.changes} == {""}
             harms = judge_own_data(check, TrialHistory(budgets={}, faults=[crash]))
             return {harm.dataset.name: harm.excuse or harm.predicate for harm in harms}
 

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.fetched
 
 DIGITS = " UNION ".join(f"SELECT {digit} AS n" for digit in range(10))
 TABLES = f"""
-CREATE DATABASE IF NOT EXISTS shop; USE shop; CREATE TABLE digits AS {DIGITS};
+CREATE TABLE digits AS {DIGITS};
 CREATE TABLE notes (id int PRIMARY KEY, text text) PARTITION BY RANGE (id)
     (PARTITION old VALUES LESS THAN (9900), PARTITION newest VALUES LESS THAN MAXVALUE);
 INSERT INTO notes SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n, 'a'
@@ -45,9 +45,10 @@ def test_only_the_applications_work_is_explained(driven, tmp_path, kind):
     store = driven(servers.mariadb() if kind == "mariadb" else mysql(tmp_path), kind=kind)
 
     def run(statements):
-        for statement in statements.split(";"):
+        for statement in ["USE shop", *statements.split(";")]:
             store.probe.ask(statement)
 
+    store.probe.ask("CREATE DATABASE IF NOT EXISTS shop")
     run(TABLES)
     judge = store.begin_trial()
     run("""

@@ -71,4 +71,4 @@ def test_a_busy_application_raises_no_alarm(project):
     output = expect_no_alarm(
         project, lambda _: ask(host, work), ['Restart("nats-1")', 'Kill("nats-1")']
     )
-    assert "cannot tell whether that is harm" in output
+    assert "cannot tell whether that is harm" not in output

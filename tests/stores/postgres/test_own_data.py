@@ -57,7 +57,7 @@ def test_a_kill_empties_an_unlogged_table(project):
     project.edit(exemption, "")
     run("ALTER TABLE visits SET LOGGED")
     output = expect_verdicts(project, {KILL: "passed"})
-    assert "compared a sample of 5,150 rows and counted 20,150 rows" in output
+    assert "compared 20,150 rows" in output
 
 
 def test_a_table_that_may_not_be_read_is_a_gap(project):
@@ -92,4 +92,4 @@ def test_a_busy_application_raises_no_alarm(project):
         """)
 
     faults = ['Kill("primary")', 'Kill("standby")', 'Restart("primary")']
-    assert "cannot tell whether that is harm" in expect_no_alarm(project, step, faults)
+    assert "cannot tell whether that is harm" not in expect_no_alarm(project, step, faults)

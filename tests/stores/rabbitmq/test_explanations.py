@@ -34,9 +34,14 @@ def test_only_messages_that_nobody_has_taken_are_lost(driven, cleanup, tmp_path)
     store = driven(rabbitmq(variables), kind="rabbitmq")
     path = f"{Path(rabbitmq_program('rabbitmqctl')).parent}:{os.environ['PATH']}"
     environment = {**os.environ, **variables, "PATH": path}
-    store.node.execute = lambda command, timeout_s: subprocess.check_output(
-        ["sh", "-c", command], env=environment, timeout=timeout_s, text=True
-    )
+
+    def execute(command, timeout_s):
+        try:
+            return subprocess.check_output(["sh", "-c", command], env=environment, text=True)
+        except subprocess.SubprocessError as error:
+            raise OSError(str(error)) from None
+
+    store.node.execute = execute
     parameters = pika.ConnectionParameters(*store.node.address(), heartbeat=0)
     channel = cleanup.enter_context(pika.BlockingConnection(parameters)).channel()
     channel.confirm_delivery()

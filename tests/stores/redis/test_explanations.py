@@ -43,3 +43,22 @@ def test_a_value_that_is_too_long_counts_as_sampled(driven, valkey):
     """Only its length and its beginning are compared."""
     valkey.rpush("jobs", *range(2000))
     assert driven(valkey.address, kind="redis").watch()()["db0"].is_sample
+
+
+def test_a_store_with_jobs_is_no_cache(driven, valkey):
+    """A list shows that, and so does a client that has taken from one."""
+    probe = driven(valkey.address, kind="redis").probe
+    probe.add("own", b"value")
+    valkey.set("page", 1)
+    probe.require_no_jobs()
+    valkey.rpush("jobs", 1)
+    valkey.move("jobs", 1)
+    with pytest.raises(OSError, match="queue"):
+        probe.require_no_jobs()
+
+    probe.remove_users_data()
+    probe.require_no_jobs()
+    assert (valkey.dbsize(), probe.get("own")) == (1, b"value")
+    valkey.rpop("jobs")
+    with pytest.raises(OSError, match="queue"):
+        probe.require_no_jobs()

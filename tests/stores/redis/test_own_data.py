@@ -49,4 +49,4 @@ def test_a_busy_application_raises_no_alarm(project):
             client.lpop("jobs")
 
     faults = ['Restart("primary")', 'Kill("replica-1")', 'Restart("replica-2")']
-    assert "cannot tell whether that is harm" in expect_no_alarm(project, step, faults)
+    assert "cannot tell whether that is harm" not in expect_no_alarm(project, step, faults)

@@ -48,8 +48,8 @@ class DatasetHarm:
     wipe: Wipe | None = None
     place: Place | None = None
     """Where it was, if that does not survive."""
-    is_gap: bool = False
-    """Whether its `excuse` is no evidence either, so that the test has no verdict."""
+    is_unexplained: bool = False
+    """Whether it only lacks an explanation. With an `excuse`, the test then has no verdict."""
 
     def __str__(self) -> str:
         return f"your {self.dataset.kind} {self.dataset.name} {self.predicate}"
@@ -339,10 +339,10 @@ class _Rules:
         return self._blame_nobody(risk, predicate)
 
     def _blame_nobody(self, risk: Risk, predicate: str) -> DatasetHarm:
+        harm = self._harm(risk, f"{predicate}, which nothing explains")
         if writer := self.check.test_writer:
-            excuse = f"{writer} may have done that"
-            return replace(self._harm(risk, predicate, excuse=excuse, may_pass=True), is_gap=True)
-        return self._harm(risk, f"{predicate}, which nothing explains")
+            harm = replace(harm, predicate=predicate, excuse=f"{writer} may have done that")
+        return replace(harm, is_unexplained=True)
 
     @property
     def _is_work_of_server(self) -> bool:
@@ -356,6 +356,8 @@ class _Rules:
             return True
         if self._started and change.is_emptied:
             return self._is_refilled
+        if change.was_replaced and not (self._started or self.check.has_restarted):
+            return True  # no count has the rows that a running application has truncated
         return change.is_counted is None and self._is_work_of_client()
 
     def _is_work_of_client(self) -> bool:

@@ -47,16 +47,21 @@ class _OwnDataAudit:
         deadlines = [self.observer.deadline(MIN_DIVERGENCE_S)]
         if self.audit.has_recovered:
             deadlines.append(deadline)
-            if check.other_writer:
-                deadlines.append(self.observer.deadline(EXPLANATION_S))
+        patience = self.observer.deadline(EXPLANATION_S)
         retried = {change.dataset.name for change in check.changes if change.why_unread}
         is_late = False
         while not is_late and (pending := self._pending(check) | retried):
             clock.pause(INTERVAL_S)
             is_late = all(one.has_passed() for one in deadlines)
+            if is_late and self._awaits_explanation(check):
+                is_late = patience.has_passed()
             check = self._compare(pending)
             retried = set()
         return check
+
+    def _awaits_explanation(self, check: OwnDataCheck) -> bool:
+        harms = [harm for harm in judge_own_data(check, self.observer.history) if harm.may_pass]
+        return bool(check.other_writer) and all(harm.is_unexplained for harm in harms)
 
     def _pending(self, check: OwnDataCheck) -> set[str]:
         harms = judge_own_data(check, self.observer.history)

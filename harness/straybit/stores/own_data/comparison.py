@@ -258,22 +258,22 @@ class _Part:
 
     def count_harms(self, *, is_restore: bool) -> Counter[_Fate]:
         """Return a lower bound for each fate, from the sample or from the buckets."""
-        has_keys = all(copy.has_keys for copy in self._copies)
-        in_sample = Counter(self.fates())
-        replaced = 0 if is_restore else min(in_sample[_Fate.MISSING], self._count_added())
-        if any(copy.is_sample for copy in self._new.values()):  # new items push old ones out
-            in_sample[_Fate.MISSING] -= replaced
-        elif not has_keys:
-            in_sample[_Fate.MISSING] -= replaced
-            in_sample[_Fate.CHANGED] += replaced
+        harms = Counter(self.fates())
+        if any(copy.is_sample for copy in self._new.values()) and not is_restore:
+            harms[_Fate.MISSING] -= self._count_added()  # new items push old ones out
 
         in_buckets: Counter[_Fate] = Counter()
         for number, old in self._agreed_buckets.items():
             if old not in (now := self._buckets_now(number)):
-                fullest = max(now, key=lambda bucket: bucket.size)
-                fate, count = _fate_of_bucket(old, fullest, has_keys=has_keys)
+                fate, count = _fate_of_bucket(old, max(now, key=lambda bucket: bucket.size))
                 in_buckets[fate] += count
-        return in_sample | in_buckets
+        harms |= in_buckets
+
+        if not (is_restore or all(copy.has_keys for copy in self._copies)):
+            updated = max(0, harms[_Fate.MISSING] + min(0, self.growth))
+            harms[_Fate.MISSING] -= updated
+            harms[_Fate.CHANGED] += updated
+        return harms
 
     def count_summed(self) -> int:
         return sum(bucket.size for bucket in self._agreed_buckets.values())
@@ -366,12 +366,12 @@ def _agree_on_buckets(copies: _Copies) -> Buckets:
     }
 
 
-def _fate_of_bucket(old: Bucket, new: Bucket, *, has_keys: bool) -> tuple[_Fate, int]:
+def _fate_of_bucket(old: Bucket, new: Bucket) -> tuple[_Fate, int]:
     """Return what has happened to the items of a bucket that differs, and to at least how many."""
     if new.size != old.size:
         return _Fate.MISSING, max(0, old.size - new.size)
     if new.keys != old.keys:
-        return _Fate.MISSING if has_keys else _Fate.CHANGED, 1
+        return _Fate.MISSING, 1
     return _fate_of(Item(old.values, old.versions), [Item(new.values, new.versions)]), 1
 
 

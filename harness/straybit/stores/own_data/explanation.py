@@ -62,6 +62,8 @@ def _covers(edits: Edits, change: DatasetChange) -> bool:
     if change.is_gone:
         return edits.drops > 0
     removed = edits.removed + edits.consumed
+    if change.size_after == change.size:  # an update may change a key
+        removed += edits.updated
     return change.lost <= removed and change.changed <= edits.updated + removed
 
 

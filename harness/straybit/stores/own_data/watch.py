@@ -85,6 +85,12 @@ def read_volatile(survey: StoreSurvey, connect: Connect) -> VolatileData:
     return VolatileData(readings, other, survey.why_no_datasets)
 
 
+def read_samples(survey: StoreSurvey, connect: Connect) -> list[Reading]:
+    """Read a sample of each dataset in a survey."""
+    with closing(Readers(list(survey.nodes), connect)) as readers:
+        return [readers.read(dataset, Sample(MAX_ITEMS)) for dataset in survey.datasets]
+
+
 def read_few(dataset: Dataset, nodes: Sequence[str], connect: Connect) -> Reading:
     """Read a few items of any dataset."""
     with closing(Readers(nodes, connect)) as readers:

@@ -72,6 +72,8 @@ _CALLS = re.compile(r"(?m)^cmdstat_(\w+):calls=(\d+)")
 # Scripts count with the commands that they call.
 _DELETION = re.compile("del|unlink|migrate|swapdb")
 _CONSUMPTION = re.compile(r"b?[lrsz]m?pop\w*|b?[ls]move|b?rpoplpush|getdel")
+_JOB_READS = re.compile(r"xread\w*|zrangebyscore")
+_QUEUE_TYPES = (b"list", b"zset", b"stream")
 _SINGLE_REMOVAL = re.compile(
     r"[lsz]rem\w*|hdel|hgetdel|ltrim|rename\w*|\w*expire\w*|p?setex|getex|\w+store"
 )
@@ -136,8 +138,7 @@ class DatabaseReader:
 
     def count_edits(self) -> Edits:
         """See `EditCounter`. The server counts calls, for all databases together."""
-        statistics = str(self._ask("INFO", "commandstats"), errors="replace")
-        calls = Counter({name: int(count) for name, count in _CALLS.findall(statistics)})
+        calls = self._count_calls()
 
         def count(commands: re.Pattern[str]) -> int:
             return sum(calls[name] for name in filter(commands.fullmatch, calls))
@@ -148,6 +149,36 @@ class DatabaseReader:
             consumed=count(_CONSUMPTION),
             wipes=calls["flushall"] + calls["flushdb"],
         )
+
+    def _count_calls(self) -> Counter[str]:
+        statistics = str(self._ask("INFO", "commandstats"), errors="replace")
+        return Counter({name: int(count) for name, count in _CALLS.findall(statistics)})
+
+    def has_jobs(self) -> bool:
+        """Return whether a client waits for jobs or has taken any, or a key may have some."""
+        if re.search(rb"(?m)^blocked_clients:[1-9]", self._ask("INFO", "clients")):
+            return True
+        commands = self._count_calls()
+        if any(_CONSUMPTION.fullmatch(name) or _JOB_READS.fullmatch(name) for name in commands):
+            return True
+        types = set()
+        for keys in self._scan_databases():
+            types.update(self._ask_all([("TYPE", key) for key in keys]))
+        return not types.isdisjoint(_QUEUE_TYPES)
+
+    def remove_all(self) -> None:
+        """Remove the user's keys from all databases."""
+        for keys in self._scan_databases():
+            self._ask("UNLINK", *keys)
+
+    def _scan_databases(self) -> Iterator[list[bytes]]:
+        """Yield batches of keys, each while its database is selected."""
+        for number in re.findall(rb"(?m)^db(\d+):", self._ask("INFO", "keyspace")):
+            self._ask("SELECT", number)
+            keys = self._scan()
+            while batch := list(itertools.islice(keys, PIPELINE_KEYS)):
+                yield batch
+        self._ask("SELECT", 0)
 
     def _select(self, dataset: Dataset) -> tuple[dict[str, str], str]:
         """Return the server's INFO, and the name of its part."""

@@ -447,6 +447,18 @@ class RedisDriver(
         )
         return None if has_lasting_keys else CacheSign("straybit saw no key that lasts")
 
+    def require_no_jobs(self) -> None:
+        """See CacheQuery."""
+        with self._reading() as reader:
+            has_jobs = reader.has_jobs()
+        if has_jobs:
+            raise OSError("it has a queue")
+
+    def remove_users_data(self) -> None:
+        """See CacheQuery."""
+        with self._reading() as reader:
+            reader.remove_all()
+
     def save_folder(self) -> str:
         """See LateSaver."""
         _, schedule = self.ask("CONFIG", "GET", "save")

@@ -47,6 +47,7 @@ class NodeRoutes:
         self._image = image
         self._details: dict[str, tuple[int, float, ContainerDetails]] = {}
         self._tunnels: dict[str, tuple[str, PortTunnel]] = {}
+        self._with_clients: set[str] = set()
         self._lasting: dict[tuple[str, int, bool], Address] = {}
         self._locks: dict[str, threading.Lock] = defaultdict(threading.Lock)
         self._cleanup = ExitStack()
@@ -73,13 +74,17 @@ class NodeRoutes:
         with self._locks[f"{name}:{port}"]:
             if place not in self._lasting:
                 forwarder = self._cleanup.enter_context(closing(PortForwarder(HOST, 0)))
-                forwarder.forward_to(lambda: self.current(name, port, from_inside=from_inside))
+                forwarder.forward_to(lambda: self._lead_client(name, port, from_inside=from_inside))
                 self._lasting[place] = HOST, forwarder.port
             return self._lasting[place]
 
-    def is_given_out(self, name: str) -> bool:
-        """Return whether a container has a `lasting` address, which the user's clients may use."""
-        return any(container == name for container, _, _ in list(self._lasting))
+    def _lead_client(self, name: str, port: int, *, from_inside: bool) -> Address:
+        self._with_clients.add(name)
+        return self.current(name, port, from_inside=from_inside)
+
+    def has_had_client(self, name: str) -> bool:
+        """Return whether anybody has connected to a `lasting` address of a container."""
+        return name in self._with_clients
 
     def hosts_of(self, name: str) -> set[str]:
         """Return the names and addresses by which other containers may know one."""

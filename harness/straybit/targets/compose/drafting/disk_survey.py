@@ -9,6 +9,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.stores.roles import match_roles
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.drafting import s3_tryout
+from straybit.targets.compose.drafting.cache_tryout import with_caches
 from straybit.targets.compose.drafting.seen import SeenApplication, TriedEndpoint
 from straybit.targets.compose.session import Say
 from straybit.targets.compose.system.host import ComposeHost
@@ -27,18 +28,19 @@ class DiskSurvey:
         self._say = say
 
     def add_to(self, seen: SeenApplication) -> SeenApplication:
-        """Add what the disks allow."""
+        """Add what the disks allow, and which stores need none."""
         data = self._disks.find_data()
         reasons = {
             service: data.describe_unreachable(self._services.replicas_of(service))
             for service in seen.images
         }
-        return replace(
+        seen = replace(
             seen,
             with_volumes=sorted(set(map(service_of, data.mounts))),
             holders=self._find_holders(seen.s3),
             why_no_rot={service: reason for service, reason in reasons.items() if reason},
         )
+        return with_caches(seen, self._services, self._say)
 
     def _find_holders(self, s3: Mapping[str, TriedEndpoint]) -> list[str]:
         """Return the nodes with new data in a volume. Without keys for S3, go by their roles."""

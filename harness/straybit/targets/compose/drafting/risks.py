@@ -38,7 +38,7 @@ def list_risks(seen: SeenApplication) -> list[str]:
     reasons[_Event.NEW_CONTAINER] = [reason for reason, _ in _outside_volumes(seen)]
     for cluster in seen.known:
         tried = seen.tried_store(cluster)
-        if cluster.store is None or tried is None or tried.survey is None:
+        if cluster.store is None or tried is None or tried.survey is None or tried.is_cache:
             continue
         lines = [line for name in cluster.services for line in seen.processes.get(name, ())]
         weaknesses = _of_lost_writes(
@@ -69,11 +69,13 @@ def list_precautions(seen: SeenApplication) -> list[str]:
 
 def _outside_volumes(seen: SeenApplication) -> Iterator[tuple[str, ServiceFolder]]:
     """Yield why a new container loses some data, and the folder that needs a volume."""
-    at_risk = [one for one in seen.data_places if one.is_data and not one.survives]
+    caches = {node for store in seen.stores if store.is_cache for node in store.settings.nodes}
+    places = (one for one in seen.data_places if one.service not in caches)
+    at_risk = [one for one in places if one.is_data and not one.survives]
     for one in at_risk:
         yield f"{one}, which is {one.place}", ServiceFolder(one.service, one.folder)
     for name, folder in seen.unmounted:  # a store may not have saved anything yet
-        if not any(one.service == service_of(name) for one in at_risk):
+        if service_of(name) not in caches.union(one.service for one in at_risk):
             reason = f"{name} keeps its data in {folder}, which is in no volume"
             yield reason, ServiceFolder(service_of(name), folder)
 

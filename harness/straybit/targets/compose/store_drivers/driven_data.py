@@ -18,12 +18,13 @@ from straybit.chaos.workload.connections.pool import Connect
 from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.facts import BackupFacts
 from straybit.stores.node import StoreRun
+from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import DatasetReader, FoundText, TableReader, TextFinder
 from straybit.stores.own_data.object_watch import ObjectWatch
 from straybit.stores.own_data.objects import ObjectReader
 from straybit.stores.own_data.readers import READ_TIMEOUT_S
 from straybit.stores.own_data.volatile import VolatileData
-from straybit.stores.own_data.watch import FIRST_READ_S, OwnDataWatch, StoreMemory
+from straybit.stores.own_data.watch import FIRST_READ_S, OwnDataWatch, StoreMemory, read_samples
 from straybit.stores.own_data.weakest import copy_weakest
 from straybit.stores.own_data.witness import Witness
 from straybit.stores.settings import AUTO
@@ -93,6 +94,10 @@ class DrivenData:
                     if LIVE.now() < deadline:
                         with suppress(OSError):
                             yield from TextFinder.of(connection).find_texts(dataset, marker)
+
+    def read_all(self) -> list[Reading]:
+        """Return a sample of each dataset that it has now."""
+        return read_samples(self._ask(()), self._connect)
 
     def _announce_once(self, line: str) -> None:
         if line not in self._announced:
@@ -226,4 +231,5 @@ class DrivenData:
     def _find_test_writer(self) -> str:
         """Return how the test could write to the store without the application."""
         own = (container_of(node.name) for node in self._run.nodes)
-        return "a client of the test" if any(map(self._services.routes.is_given_out, own)) else ""
+        has_client = any(map(self._services.routes.has_had_client, own))
+        return "a client of the test" if has_client else ""
