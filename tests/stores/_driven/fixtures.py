@@ -62,8 +62,8 @@ class Driven:
 
         def judge():
             check = watch.compare(away=(), only=None)
-            assert check.omissions == ()
-            assert {one.why_unread for one in check.changes} == {""}
+            assert not check.omissions, check.omissions
+            assert {one.why_unread for one in check.changes} == {""}, check.changes
             harms = judge_own_data(check, TrialHistory(budgets={}, faults=[crash]))
             return {harm.dataset.name: harm.excuse or harm.predicate for harm in harms}
 

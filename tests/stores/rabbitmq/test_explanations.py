@@ -51,6 +51,11 @@ def test_only_messages_that_nobody_has_taken_are_lost(driven, cleanup, tmp_path)
         channel.queue_declare(name, durable=True, arguments={"x-queue-type": kind})
         channel.basic_publish("", name, b"a job", pika.BasicProperties(delivery_mode=2))
 
+    def expect_listed():
+        survey = store.survey()
+        assert len(survey.datasets) == len(kinds), survey
+
+    eventually(expect_listed)
     judge = store.begin_trial()
     channel.queue_purge("lost")
     channel.queue_purge("lost-quorum")
