@@ -24,22 +24,23 @@ _STATES = """
 Has = fun (Queue, Rule) -> rabbit_policy:get(Rule, Queue) /= undefined
   orelse lists:keymember(<<"x-", Rule/binary>>, 1, amqqueue:get_arguments(Queue)) end,
 Ask = fun
-  (rabbit_classic_queue, Process) when node(Process) == node() ->
-    Question = {info, [messages, messages_persistent, backing_queue_status]},
-    {ok, [{_, Total}, {_, Persistent}, {_, Status}]} = gen_server2:call(Process, Question, Timeout),
+  (rabbit_classic_queue, Process, _) when node(Process) == node() ->
+    Question = {info, [messages, messages_persistent, consumers, backing_queue_status]},
+    {ok, [{_, Total}, {_, Persistent}, {_, Consumers}, {_, Status}]} =
+      gen_server2:call(Process, Question, Timeout),
     #{depth => Total, transient => Total - Persistent,
-      has_egress => proplists:get_value(avg_egress_rate, Status, 0) > 0,
+      is_consumed => Consumers > 0 orelse proplists:get_value(avg_egress_rate, Status, 0) > 0,
       process => erlang:phash2({os:getpid(), erlang:system_info(creation), Process})};
-  (rabbit_quorum_queue, {Group, _}) ->
+  (rabbit_quorum_queue, {Group, _}, Queue) ->
     case whereis(Group) /= undefined andalso ra:consistent_query({Group, node()}, Count, Timeout) of
-      {ok, Total, {_, Leader}} when Leader == node() -> #{depth => Total};
+      {ok, Total, {_, Leader}} when Leader == node() ->
+        #{depth => Total, is_consumed => rabbit_amqqueue:consumers(Queue) /= []};
       {ok, _, _} -> elsewhere;
       false -> elsewhere
     end;
-  (rabbit_classic_queue, _) -> elsewhere;
-  (_, _) -> #{}
+  (rabbit_classic_queue, _, _) -> elsewhere;
+  (_, _, _) -> #{}
 end,
-Consumed = fun (Queue) -> try rabbit_amqqueue:consumers(Queue) /= [] catch _:_ -> false end end,
 Taken = try lists:sum([Value
   || {Labels, Counters} <- maps:to_list(rabbit_global_counters:overview()),
   string:find(io_lib:format("~w", [Labels]), "rabbit_quorum_queue") /= nomatch,
@@ -47,8 +48,8 @@ Taken = try lists:sum([Value
   lists:member(Counter, [messages_dead_lettered_expired_total,
     messages_delivered_get_manual_ack_total, messages_delivered_get_auto_ack_total])])
 catch _:_ -> 0 end,
-[Taken, [[Vhost, Name, Has(Queue, <<"message-ttl">>) orelse Consumed(Queue),
-  try Ask(amqqueue:get_type(Queue), amqqueue:get_pid(Queue)) catch _:_ -> silent end]
+[Taken, [[Vhost, Name, Has(Queue, <<"message-ttl">>),
+  try Ask(amqqueue:get_type(Queue), amqqueue:get_pid(Queue), Queue) catch _:_ -> silent end]
   || {Vhost, Name, Queue} <- Queues]]
 """
 
@@ -59,7 +60,7 @@ class QueueDepths:
     def __init__(self, evaluate: Callable[[str], Any]) -> None:
         variables = f"{USERS_QUEUES}, {COUNT_QUERY}, Timeout = {QUORUM_TIMEOUT_MS}"
         self._taken_from_quorums, rows = evaluate(f"{variables}, {_STATES}")
-        self._states = {(vhost, name): (is_used, state) for vhost, name, is_used, state in rows}
+        self._states = {(vhost, name): (has_ttl, state) for vhost, name, has_ttl, state in rows}
         self.taken: set[str] = set()
 
     def take(self, dataset: Dataset) -> Parts:
@@ -68,7 +69,7 @@ class QueueDepths:
         vhost, name = dataset.path
         if (vhost, name) not in self._states:
             raise MissingDatasetError
-        is_used, state = self._states[vhost, name]
+        has_ttl, state = self._states[vhost, name]
         if state == "silent":
             raise ServerError("the queue does not answer")
         if state == "elsewhere":
@@ -78,7 +79,7 @@ class QueueDepths:
             size=state.get("depth"),
             is_volatile=is_transient and dataset.copies == 1,
             lifetime=state.get("process"),
-            other_writer="a consumer or a TTL" if is_used or state.get("has_egress") else "",
+            other_writer="a consumer or a TTL" if has_ttl or state.get("is_consumed") else "",
         )
         return {UNSHARDED: contents}
 
