@@ -115,5 +115,5 @@ answer = lambda _: [redis.Redis("pages").setnx("page:1", "hi"), redis.Redis("hit
     output = project.init()
 
     assert "pages is drafted with `cache: true`" in output
-    assert "pages keeps" not in output
+    assert "loses data: pages" not in output
     assert project.description.read_text().count("\n      cache: true\n") == 1
