@@ -225,7 +225,7 @@ class OwnDataWatch:
         remaining = []
         for watched, reading in zip(self._watched, readings, strict=True):
             if reading.holders or not reading.lacking:
-                may_be_changed = any(witness.find_edits(watched.dataset)) if witness else None
+                may_be_changed = witness.may_change(watched.dataset) if witness else None
                 watched.comparison.keep_resting(reading, may_be_changed=may_be_changed)
                 remaining.append(watched)
         self._watched = remaining

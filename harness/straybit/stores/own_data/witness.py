@@ -22,6 +22,9 @@ class Witness(Protocol):
     def is_wiped_routinely(self, dataset: Dataset) -> bool:
         """Return whether the application does that without any start."""
 
+    def may_change(self, dataset: Dataset) -> bool:
+        """Return whether any request that deletes or updates has named a table."""
+
     def find_edits(self, dataset: Dataset) -> Edits:
         """Return what the requests that have named a table may have done to it."""
 

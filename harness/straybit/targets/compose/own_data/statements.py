@@ -106,6 +106,10 @@ class StatementLog:
         else:
             self.blind_at["the application has sent more than straybit can remember"] = math.inf
 
+    def may_change(self, dataset: Dataset) -> bool:
+        """Return whether any request that deletes or updates has named a table."""
+        return any(self.find_edits(dataset))
+
     def find_edits(self, dataset: Dataset) -> Edits:
         """Return what the requests that have named a table may have done to it."""
         name = _WORD.findall(dataset.path[-1].encode().lower())

@@ -122,6 +122,10 @@ class StoreWitness:
         """See `Witness`."""
         return any(wipe.hits(dataset) for wipe in self._routine)
 
+    def may_change(self, dataset: Dataset) -> bool:
+        """See `Witness`."""
+        return self._log.may_change(dataset)
+
     def find_edits(self, dataset: Dataset) -> Edits:
         """See `Witness`."""
         return self._log.find_edits(dataset)
