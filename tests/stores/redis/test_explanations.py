@@ -48,7 +48,7 @@ def test_a_value_that_is_too_long_counts_as_sampled(driven, valkey):
 def test_a_store_with_jobs_is_no_cache(driven, valkey):
     """A list shows that, and so does a client that has taken from one."""
     probe = driven(valkey.address, kind="redis").probe
-    probe.add("own", b"value")
+    probe.put("own", b"value")
     valkey.set("page", 1)
     probe.require_no_jobs()
     valkey.rpush("jobs", 1)
