@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -297,11 +298,10 @@ class _Part:
         """A store that has gone back in time lacks the newest items, and only those."""
         if not all(copy.is_ordered for copy in self._copies):
             return False
-        are_kept = [fate is _Fate.KEPT for fate in self.fates()]
-        if not are_kept:
-            return True
-        first_loss = are_kept.index(False) if False in are_kept else 0
-        return any(are_kept[first_loss:])
+        fates = list(self.fates())
+        from_first_gap = itertools.dropwhile(lambda fate: fate is not _Fate.MISSING, fates)
+        has_later_key = any(fate is not _Fate.MISSING for fate in from_first_gap)
+        return has_later_key or not fates or fates[-1] is _Fate.KEPT
 
     def count_same_values(self) -> int:
         return sum(

@@ -32,6 +32,12 @@ _TABLES = """
 SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 AND name NOT GLOB 'sqlite_*'
 ORDER BY name
 """
+# Full-text search merges the rows of its index whenever it is written.
+_IS_INDEX = """
+SELECT 1 FROM sqlite_master WHERE type = 'table' AND rootpage = 0
+    AND substr(:table, 1, length(name) + 1) = name || '_'
+    AND substr(:table, length(name) + 2) IN ('data', 'idx', 'segments', 'segdir', 'node', 'parent')
+"""
 
 
 class Check(Enum):
@@ -176,11 +182,13 @@ def _read_table(
     if was_large or size > len(rows):
         all_rows = map(encode, database.execute(selection))
         buckets = add_up(all_rows, count=max(MIN_BUCKETS, max_rows), timeout_s=math.inf)
+    is_index = database.execute(_IS_INDEX, {"table": table}).fetchall()
     return Contents(
         items=number_duplicates(pairs),
         is_sample=size > len(rows),
         size=size,
         identity=schema_version,
+        other_writer="its virtual table" if is_index else "",
         expiries=_read_expiries(database, source, [name for name, _ in columns]),
         has_keys=bool(key),
         is_ordered=_has_rowid(database, table),

@@ -21,6 +21,8 @@ CREATE VIEW numbers AS WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n + 1 FROM
 """
 NOTES = "INSERT INTO notes (text) VALUES ('a'), ('b'), ('c');"
 MANY_NOTES = "INSERT INTO notes (text) SELECT n FROM numbers;"
+SEARCH = "CREATE VIRTUAL TABLE search USING fts5 (text);"
+SEARCH += "INSERT INTO search VALUES ('a');" * 3
 
 
 def sessions(time):
@@ -88,8 +90,10 @@ def test_a_start_may_empty_a_table_only_of_expired_rows(judge, time, has_expired
         (NOTES, "INSERT INTO notes VALUES (4, 'd'); DELETE FROM notes WHERE id = 3"),
         (MANY_NOTES, "DELETE FROM notes WHERE id < 6000; VACUUM"),
         ("INSERT INTO visits VALUES (1), (2);", "UPDATE visits SET page = 3 WHERE page = 2"),
+        (NOTES, "DELETE FROM notes WHERE id = 1; UPDATE notes SET text = 'x' WHERE id = 3"),
+        (SEARCH, "INSERT INTO search (search) VALUES ('optimize')"),
     ],
-    ids=["oldest", "updated", "heartbeat", "retention", "without a key"],
+    ids=["oldest", "updated", "heartbeat", "retention", "without a key", "both", "index"],
 )
 def test_housekeeping_passes_after_a_crash(judge, rows, start):
     """The database has not gone back in time."""
