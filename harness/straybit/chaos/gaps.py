@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.records import TrialHistory
+from straybit.quoting.excerpts import one_line
 
 ACCEPT_KEY = "accept_gaps"
 """The key of a description that has the names of the accepted gaps."""
@@ -85,6 +86,13 @@ def find_unread(history: TrialHistory) -> Iterator[Gap]:
                 name = change.dataset.name
                 sentence = f"straybit could not check {name} in {owner} ({reason})."
                 yield Gap.of_data(owner, name, sentence)
+        for folder in check.files.folders if check.files else ():
+            if reason := folder.why_unread:
+                sentence = (
+                    f"{owner} has lost the content of {folder.example}, "
+                    f"and straybit could not tell whether a restart needs that ({reason})."
+                )
+                yield Gap.of_data(owner, folder.folder, sentence)
         why_unlisted = check.files.why_unread if check.files else unlisted.get(check.store, "")
         if why_unlisted:
             sentence = f"straybit could not list the data of {owner} ({why_unlisted})."
@@ -102,7 +110,7 @@ def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
         lines.append(f"There are {more} more gaps.")
     line = format_acceptance([*accepted, *names])
     lines.append(f"To let tests pass without that, write `{line}` in x-straybit.")
-    raise InvalidTrial(" ".join(lines))
+    raise InvalidTrial(one_line(" ".join(lines)))
 
 
 def format_acceptance(names: Iterable[str]) -> str:

@@ -1,7 +1,6 @@
 """The files and the SQLite of an application, each with a planted loss."""
 
 import json
-import re
 
 import pytest
 from following_advice import run_steps
@@ -56,8 +55,8 @@ def upload_in_original(project):
     script = f'until python -c "{request}" 2>/dev/null; do sleep 0.2; done'
     (project.folder / "upload.sh").write_text(script)
     project.run("docker compose up --detach")
-    project.run("docker compose cp upload.sh web:/upload.sh")
-    project.run("docker compose exec -T web sh /upload.sh")
+    project.run("docker compose cp upload.sh web:/tmp/upload.sh")
+    project.run("docker compose exec -T web sh /tmp/upload.sh")
 
 
 def test_data_in_a_volume_survives(start):
@@ -66,7 +65,7 @@ def test_data_in_a_volume_survives(start):
     for fault in (Reboot(), DownAndUp()):
         notes = notes_of(passes(cluster, fault))
     assert "compared 2 rows of your table /data/photos.db:photos" in notes
-    assert "web lost files in /tmp/sessions, which no volume keeps" in notes
+    assert "disposable: /tmp/sessions (in a place for temporary files)" in notes
     assert "/data/access.log" not in notes
     assert "no data yet" not in notes
 
@@ -80,28 +79,54 @@ def test_data_in_a_volume_survives(start):
     ],
     ids=["layer", "anonymous", "tmpfs"],
 )
-def test_uploads_that_a_row_names_must_survive(start, settings, place):
+def test_uploads_must_survive(start, settings, place):
     """The failure has the folder, the count, an example and both remedies, but no contents."""
     cluster = start(gallery(uploads="/srv/uploads", **settings), DESCRIPTION, volumes=["data"])
     message = failure_of(cluster, DownAndUp())
     assert "your folder /srv/uploads in web has lost 2 files, such as /srv/uploads/2027" in message
-    assert f"which a row names. It is {place}" in message
+    assert f"which nothing makes again. It is {place}" in message
     assert 'volumes: ["web-srv-uploads:/srv/uploads"]' in message
     assert 'add to own_data:\n    web: {exempt: ["/srv/uploads"]}' in message
     assert "secret" not in message
 
 
-def test_a_thumbnail_that_a_request_makes_again_only_gets_a_warning(start):
-    """The page names it, and so a browser would have it made."""
-    source = f"""
+COUNTER = f"""
+import os
+os.makedirs("/srv/journal", exist_ok=True)
+os.makedirs("/srv/output", exist_ok=True)
+journal = open("/srv/journal/0001", "a+", buffering=1)
+journal.seek(0)
+print(os.urandom(8).hex(), "entries:", len(journal.readlines()), file=open("/srv/output/a", "a"))
 def answer(request):
-    if request.path == "/small-cat.png":
-        open("/srv/small-cat.png", "w").write("pixels")
-    return "<img src=small-cat.png>"
+    if request.path == "/upload":
+        print("an entry", file=journal)
+    return "counter"
 {SERVE}"""
-    description = {**DESCRIPTION, "prepare": "curl -fsS web:8000/small-cat.png"}
-    cluster = start({"web": python(source, **POLICY)}, description)
-    assert "web lost files in /srv" in notes_of(passes(cluster, DownAndUp()))
+
+
+@pytest.mark.parametrize("mounts", [[], ["/srv"]], ids=["layer", "anonymous"])
+def test_a_restart_tells_state_from_a_log(start, mounts):
+    """Both only grow, and a new container makes both again."""
+    cluster = start({"web": python(COUNTER, volumes=mounts, **POLICY)}, DESCRIPTION)
+    message = failure_of(cluster, DownAndUp())
+    assert "content of 1 file, such as /srv/journal/0001, which a restart reads back" in message
+    assert "such as /srv/output" not in message
+
+
+def test_a_log_is_listed_as_disposable(start):
+    """The application works on after the restart that shows it."""
+    description = {**DESCRIPTION, "prepare": "true"}
+    cluster = start({"web": python(COUNTER, **POLICY)}, description)
+    notes = notes_of(passes(cluster, DownAndUp()))
+    assert "disposable: /srv/output/a (it is made again, and no restart reads it)" in notes
+    passes(cluster, Kill("web"))
+
+
+def test_keep_overrules_a_convention(start):
+    """This application has its uploads in /tmp."""
+    description = {**DESCRIPTION, "own_data": {"web": {"keep": ["/tmp/uploads"]}}}
+    cluster = start(gallery(uploads="/tmp/uploads"), description, volumes=["data"])
+    assert "your folder /tmp/uploads in web has lost 2 files" in failure_of(cluster, DownAndUp())
 
 
 def test_the_line_of_the_failure_exempts_a_folder(start):
@@ -194,28 +219,16 @@ def answer(request):
         open("/srv/pages/a", "w").write("text")
         open("/srv/pages/cat.png", "w").write("pixels")
         open("/data/has-pages", "w").write("yes")
-    return eval(os.environ["ANSWER"]) if os.path.exists("/data/has-pages") else ""
+    return os.stat("/srv/pages/a").st_size if os.path.exists("/data/has-pages") else ""
 {SERVE}"""
 
 
-@pytest.mark.parametrize(
-    ("answer", "words"),
-    [
-        ("'<img src=/media/cat.png>'", "such as /srv/pages/cat.png, which a page names"),
-        ("os.stat('/srv/pages/a').st_size", "and a page that had worked no longer does"),
-    ],
-    ids=["names", "needs"],
-)
-def test_a_page_shows_that_a_file_is_data(start, answer, words):
-    """There is no database."""
-    source = PAGE.replace("print(repr(error))", "print(error)")
-    web = python(source, environment={"ANSWER": answer}, volumes=["data:/data"])
+def test_a_page_that_fails_for_its_lost_files_names_them(start):
+    """There is no database, and the application does not recover."""
+    web = python(PAGE, volumes=["data:/data"])
     description = {**DESCRIPTION, "prepare": UPLOAD}
-    message = failure_of(
-        start({"web": web}, description, volumes=["data"], budget_s=3), DownAndUp()
-    )
-    assert "your folder /srv/pages in web has lost 2 files" in message
-    assert words in message
+    cluster = start({"web": web}, description, volumes=["data"], budget_s=3)
+    assert "your folder /srv/pages in web has lost 2 files" in failure_of(cluster, DownAndUp())
 
 
 def test_uploads_that_are_lost_with_their_rows_are_named(start, project):
@@ -223,14 +236,14 @@ def test_uploads_that_are_lost_with_their_rows_are_named(start, project):
     services = gallery(file="/app/data/photos.db", uploads="/srv/uploads")
     project.write(services, volumes={"data": {}})
     upload_in_original(project)
-    message = failure_of(start(services, DESCRIPTION, volumes=["data"]), DownAndUp())
+    cluster = start(services, DESCRIPTION, volumes=["data"])
+    message = failure_of(cluster, DownAndUp())
     assert "web keeps data in /srv/uploads, which is in no volume" in message
 
+    unsaved = cluster._site.system.backend.find_unsaved(has_failed=True)
     mended = gallery(file="/app/data/photos.db", mounts=["photos:/app/data"])
     project.write(mended, volumes={"data": {}, "photos": {}})
-    (advice,) = re.findall(r"Before the next `up`, run (.*)", message)
-    for command in [*re.findall("`docker compose (.*?)`", advice), "up --detach"]:
-        project.run(f"{original_of(project)} {command}")
+    run_steps(project, "\n".join(describe_steps(unsaved)))
     select = "print(*sqlite3.connect('/app/data/photos.db').execute('select path from photos'))"
     rows = project.run(f'{original_of(project)} exec -T web python -c "import sqlite3; {select}"')
     assert rows.count("photo-") == 1
@@ -249,7 +262,7 @@ def test_init_lists_the_data_and_an_empty_application_is_not_intact(project):
     upload_in_original(project)
     project.run("docker compose restart --timeout=0")
     output = project.run("straybit init --file compose.yaml --data-json data.json used")
-    assert 'volumes: ["web-srv-uploads:/srv/uploads"]' in output
+    assert 'volumes: ["web-app-data:/app/data", "web-srv-uploads:/srv/uploads"]' in output
     places = json.loads((project.folder / "data.json").read_text())["data"]
     uploads = {"service": "web", "kind": "folder", "path": "/srv/uploads", "place": "layer"}
     assert {**uploads, "files": 1, "size": 13, "is_data": True, "survives": False} in places

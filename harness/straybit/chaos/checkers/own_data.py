@@ -4,7 +4,7 @@ Theory of operation.
 The first rules name the differences that no client can have caused, and the wipe of a start.
 The last rule takes any other loss, which is harm unless there is evidence that explains it:
 an expiry, a consumer, a request, the server's count of deletions, or the same without a fault.
-A file is lost in many harmless ways, so that is harm only with evidence that the file is data.
+The files of a service come with their rulings.
 """
 
 from __future__ import annotations
@@ -98,6 +98,7 @@ def _harm_to_files(change: FolderChange, check: OwnDataCheck, history: TrialHist
     risk, event = {
         FileFate.MISSING: (Risk.LOST_OLD_DATA, f"has lost {files}"),
         FileFate.EMPTIED: (Risk.LOST_OLD_DATA, f"has lost the content of {files}"),
+        FileFate.REBUILT: (Risk.LOST_OLD_DATA, f"has lost the content of {files}"),
         FileFate.CORRUPT: (Risk.WRONG_DATA, f"has other bytes in {files}"),
     }[change.fate]
     if check.is_restored:

@@ -32,6 +32,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.advised_edits import AdvisedEdits
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
+from straybit.targets.compose.evidence.hindrances import HindranceSearch
 from straybit.targets.compose.evidence.recent_logs import quote_logs
 from straybit.targets.compose.evidence.tracing import LinkTracer
 from straybit.targets.compose.network.node_names import NodeNames, container_of, node_of
@@ -67,6 +68,7 @@ class ComposeHost(TargetHost):
         self.proxy = self.links.server
         self.tracer = LinkTracer(self.links)
         self.callers = CallerWatch(services, self.links)
+        self.hindrances = HindranceSearch(services)
         self.seed = seed
         self.serials = itertools.count()
         self.s3_endpoints = S3Endpoints(
@@ -74,7 +76,7 @@ class ComposeHost(TargetHost):
         )
         self.driven: list[DrivenStore] = []
         """The `stores` of x-straybit."""
-        self.own_data = ApplicationData(services, self.links, self.callers, self.driven)
+        self.own_data = ApplicationData(services, self.links, self.driven)
         self.edits = AdvisedEdits(services.application)
         self.writes = ApplicationWrites(
             services, IdTracker(services, self.links, self.own_data, self.driven), self.edits
@@ -96,6 +98,12 @@ class ComposeHost(TargetHost):
         self._exits: list[Exit] = []
         self._next_event = 0
         self._attached_at = self._learned_at = services.clock.unix_now()
+
+    @property
+    def application_name(self) -> str:
+        """The name of the user's compose project. A copy has another."""
+        copy = self.services.copy
+        return (copy.original if copy else self.services.application).project
 
     @property
     def node_names(self) -> NodeNames:
