@@ -77,7 +77,7 @@ def test_safe_names_the_amounts_without_a_workload(tmp_path):
 
 def test_a_fault_is_not_safe_beside_a_possible_loss(tmp_path):
     """Another test of the same fault has found nothing."""
-    texts = report(tmp_path, with_table(kept=3), with_table(kept=2, missing=1))
+    texts = report(tmp_path, with_table(kept=3), with_table(kept=2, rewound_by=1))
     assert "went missing" in texts["summary.md"]
     for text in texts.values():
         assert "possible loss in web" in text
