@@ -12,6 +12,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+from straybit.chaos.checkers.own_data import judge_own_data
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.records import TrialHistory
 from straybit.quoting.excerpts import one_line
@@ -86,6 +87,10 @@ def find_unread(history: TrialHistory) -> Iterator[Gap]:
                 name = change.dataset.name
                 sentence = f"straybit could not check {name} in {owner} ({reason})."
                 yield Gap.of_data(owner, name, sentence)
+        for harm in judge_own_data(check, history):
+            if harm.is_unexplained and harm.excuse:
+                sentence = f"In {owner}, {harm}, but {harm.excuse}."
+                yield Gap.of_data(owner, harm.dataset.name, sentence)
         for folder in check.files.folders if check.files else ():
             if reason := folder.why_unread:
                 sentence = (

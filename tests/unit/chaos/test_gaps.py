@@ -65,6 +65,19 @@ def test_data_that_cannot_be_read_is_a_gap(problems, names):
     assert [gap.name for gap in find_unread(history)] == names
 
 
+@pytest.mark.parametrize(("is_counted", "names"), [(False, ["data:db:orders"]), (True, [])])
+def test_a_loss_that_only_the_test_could_explain_is_a_gap(is_counted, names):
+    """Its command is no evidence, but the server's count of a deletion is."""
+    history = outage_history(probes=[probe(0, 1)])
+    loss = {"size": 5, "sampled": 5, "same_values": 4, "missing": 1}
+    change = DatasetChange(dataset=Dataset("table", "orders"), is_counted=is_counted, **loss)
+    writer = "a command of the test"
+    history.own_data = (
+        OwnDataCheck(store="db", item="row", changes=(change,), test_writer=writer),
+    )
+    assert [gap.name for gap in find_unread(history)] == names
+
+
 def test_a_failed_start_is_a_finding_with_its_log():
     """The short answer gets its cause, its remedy and its rank."""
     error = DefectError([explain_failed_start("web", "web has exited.\n  duplicate key")])

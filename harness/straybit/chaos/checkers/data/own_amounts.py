@@ -16,7 +16,7 @@ def count_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
     """Count the compared items by their noun, such as `row` or `file`."""
     counts = Counter[str]()
     for check in checks:
-        counts[check.item] += sum(change.sampled for change in check.changes)
+        counts[check.item] += sum(change.compared for change in check.changes)
         if check.files and not check.files.why_unread:
             counts[check.item] += check.files.at_rest
     return dict(+counts)

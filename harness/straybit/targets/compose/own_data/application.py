@@ -26,8 +26,9 @@ from straybit.targets.compose.own_data.reader import (
     read_sqlite,
     reading_files,
 )
-from straybit.targets.compose.own_data.witness import StoreTraffic, StoreWitness, is_store
+from straybit.targets.compose.own_data.witness import StoreTraffic, StoreWitness
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.targets.compose.store_drivers.starts import is_store
 from straybit.waiting import waiting_for
 
 MAX_READERS_AT_ONCE = 4

@@ -20,9 +20,7 @@ from straybit.targets.compose.description.links import owner_of
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.own_data.statements import SeenWipe, StatementLog
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
-from straybit.targets.compose.store_drivers.starts import find_started, is_store
-
-__all__ = ["StoreTraffic", "StoreWitness", "is_store"]
+from straybit.targets.compose.store_drivers.starts import find_started
 
 
 class StoreTraffic:
