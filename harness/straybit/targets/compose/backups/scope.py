@@ -9,7 +9,7 @@ from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.description.backups import EVERYTHING
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.network.node_names import container_of
-from straybit.targets.compose.own_data.witness import is_store
+from straybit.targets.compose.store_drivers.starts import is_store
 from straybit.targets.compose.system.host import ComposeHost
 
 

@@ -18,8 +18,8 @@ from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.own_data.application import ApplicationData
 from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.own_data.reader import read_sqlite
-from straybit.targets.compose.own_data.witness import is_store
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.targets.compose.store_drivers.starts import is_store
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, find_hops
 from straybit_faults.disk.census_protocol import FileTraits
 
