@@ -68,7 +68,7 @@ def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
                 yield f"{one}, {one.place}. `down` and `up` lose that; {remark}."
     for service, count in others.items():
         if (more := count - MAX_OTHER_FOLDERS) > 0:
-            yield f"{service} has {count_of(more, 'smaller folder')} like that."
+            yield f"{service} has {count_of(more, 'smaller folder')} without data or a volume."
 
 
 def as_json(places: Sequence[DataPlace]) -> bytes:
