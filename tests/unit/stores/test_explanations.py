@@ -6,10 +6,11 @@ import pytest
 
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.own_data.buckets import add_up
-from straybit.stores.own_data.comparison import Comparison, Reading
+from straybit.stores.own_data.comparison import Comparison
 from straybit.stores.own_data.contents import Contents, Edits, Item
 from straybit.stores.own_data.explanation import Explainer, count_during_trial
 from straybit.stores.own_data.habits import Habits
+from straybit.stores.own_data.reading import Reading
 
 TABLE = Dataset("table", "orders")
 SAMPLE_SIZE = 100

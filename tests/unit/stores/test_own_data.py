@@ -7,8 +7,9 @@ from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.kafka.settings import KafkaSettings
-from straybit.stores.own_data.comparison import Comparison, Reading
+from straybit.stores.own_data.comparison import Comparison
 from straybit.stores.own_data.contents import EXPIRING, Contents, Item
+from straybit.stores.own_data.reading import Reading
 from straybit.stores.own_data.weakest import as_drafted, copy_weakest, without_auto
 
 TABLE = Dataset("table", "orders")

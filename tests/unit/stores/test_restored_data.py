@@ -10,7 +10,7 @@ from straybit.chaos.faults.restored_watch import RestoredWatch
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import Dataset
-from straybit.stores.own_data.comparison import Comparison, Reading
+from straybit.stores.own_data.comparison import Comparison
 from straybit.stores.own_data.contents import Contents, Item
 from straybit.stores.own_data.objects import (
     Inventory,
@@ -19,6 +19,7 @@ from straybit.stores.own_data.objects import (
     find_lost,
     find_used_roles,
 )
+from straybit.stores.own_data.reading import Reading
 
 
 def rows(keys, *, changed=(), version=None, **more):

@@ -2,8 +2,8 @@
 
 import pytest
 
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import Contents
+from straybit.stores.own_data.reading import Reading
 from straybit.stores.own_data.volatile import Outage, would_be_lost
 
 KILL = Outage(was_killed=True, began=0, ended=1)

@@ -7,9 +7,9 @@ from collections.abc import Collection, Mapping
 from msgspec.structs import replace
 
 from straybit.chaos.history.own_data import DatasetChange
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import Edits
 from straybit.stores.own_data.habits import Habits
+from straybit.stores.own_data.reading import Reading
 
 MIN_LATER_INTERVALS = 2
 """After a fault, a single removal may be a late effect of that fault."""

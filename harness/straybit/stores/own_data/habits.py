@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from straybit.stores.own_data.comparison import Reading, measure_turnover
+from straybit.stores.own_data.comparison import measure_turnover
 from straybit.stores.own_data.contents import Edits
+from straybit.stores.own_data.reading import Reading
 
 REST_S = 0.5
 """The time between the two readings before a trial."""

@@ -14,7 +14,6 @@ from straybit.chaos.workload.connections.pool import Connect
 from straybit.chaos.workload.recorder import describe_error
 from straybit.stores.driver import ServerError
 from straybit.stores.own_data.buckets import MIN_BUCKETS
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import (
     DatasetReader,
     EditCounter,
@@ -25,6 +24,7 @@ from straybit.stores.own_data.contents import (
     Summarizer,
     TableReader,
 )
+from straybit.stores.own_data.reading import Reading
 
 READ_TIMEOUT_S = 5.0
 MAX_TIMEOUTS = 3

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from straybit.chaos.history.survey import Dataset
-from straybit.stores.own_data.comparison import Reading
+from straybit.stores.own_data.reading import Reading
 
 
 @dataclass(frozen=True)

@@ -20,12 +20,13 @@ from straybit.chaos.history.own_data import (
 from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.workload.connections.pool import Connect
 from straybit.stores.node import StoreRun
-from straybit.stores.own_data.comparison import Comparison, Reading, prefer_original
+from straybit.stores.own_data.comparison import Comparison, prefer_original
 from straybit.stores.own_data.contents import Edits, Sample
 from straybit.stores.own_data.explanation import Explainer, count_during_trial
 from straybit.stores.own_data.habits import REST_S, Habits
 from straybit.stores.own_data.object_watch import ObjectWatch
 from straybit.stores.own_data.readers import Readers
+from straybit.stores.own_data.reading import Reading
 from straybit.stores.own_data.volatile import Outage, VolatileData, would_be_lost
 from straybit.stores.own_data.witness import Witness
 from straybit.stores.surveyor import MAX_DATASETS

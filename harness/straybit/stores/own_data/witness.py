@@ -6,8 +6,8 @@ from typing import Protocol
 
 from straybit.chaos.history.own_data import ApplicationActivity, Wipe
 from straybit.chaos.history.survey import Dataset
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import Edits
+from straybit.stores.own_data.reading import Reading
 
 
 class Witness(Protocol):

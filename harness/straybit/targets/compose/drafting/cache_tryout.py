@@ -11,8 +11,8 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.stores.capabilities import CacheQuery, CacheSign
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import EXPIRING, Item
+from straybit.stores.own_data.reading import Reading
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import Page

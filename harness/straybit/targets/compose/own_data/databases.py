@@ -16,10 +16,11 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.history.own_data import ApplicationActivity, DatasetChange, OwnDataCheck
 from straybit.chaos.history.survey import Dataset
 from straybit.engine.state.readers.sqlite_image import NoDatabaseError
-from straybit.stores.own_data.comparison import Comparison, Reading, prefer_original
+from straybit.stores.own_data.comparison import Comparison, prefer_original
 from straybit.stores.own_data.contents import UNSHARDED, Edits
 from straybit.stores.own_data.explanation import Explainer
 from straybit.stores.own_data.habits import REST_S, Habits
+from straybit.stores.own_data.reading import Reading
 from straybit.stores.own_data.sqlite import MAX_TABLES, SqliteContents, read_database
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.own_data.census import Census

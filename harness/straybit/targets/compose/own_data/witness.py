@@ -11,8 +11,8 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.own_data import ApplicationActivity, Wipe
 from straybit.chaos.history.survey import Dataset
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import Edits
+from straybit.stores.own_data.reading import Reading
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.trial_links import ComposeLinks
 from straybit.targets.compose.containers.services import ComposeServices

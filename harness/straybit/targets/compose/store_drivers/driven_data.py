@@ -18,11 +18,11 @@ from straybit.chaos.workload.connections.pool import Connect
 from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.facts import BackupFacts
 from straybit.stores.node import StoreRun
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import DatasetReader, FoundText, TableReader, TextFinder
 from straybit.stores.own_data.object_watch import ObjectWatch
 from straybit.stores.own_data.objects import ObjectReader
 from straybit.stores.own_data.readers import READ_TIMEOUT_S
+from straybit.stores.own_data.reading import Reading
 from straybit.stores.own_data.volatile import VolatileData
 from straybit.stores.own_data.watch import FIRST_READ_S, OwnDataWatch, StoreMemory, read_samples
 from straybit.stores.own_data.weakest import copy_weakest

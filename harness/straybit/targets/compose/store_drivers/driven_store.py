@@ -35,8 +35,8 @@ from straybit.stores.capabilities import (
 from straybit.stores.catalog import driver_for, facts_for
 from straybit.stores.driver import Driver, FollowerError
 from straybit.stores.node import StoreNode, StoreRun
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import DatasetReader
+from straybit.stores.own_data.reading import Reading
 from straybit.stores.references import LoginSource, UnresolvedError, resolve
 from straybit.stores.settings import SECRETS, StoreSettings
 from straybit.stores.survey import survey_store

@@ -22,9 +22,9 @@ from straybit.chaos.history.survey import Dataset
 from straybit.stores.catalog import driver_for
 from straybit.stores.driver import Driver
 from straybit.stores.node import StoreNode, StoreRun
-from straybit.stores.own_data.comparison import Reading
 from straybit.stores.own_data.contents import DatasetReader
 from straybit.stores.own_data.readers import READ_TIMEOUT_S
+from straybit.stores.own_data.reading import Reading
 from straybit.stores.own_data.volatile import VolatileData
 from straybit.stores.own_data.watch import read_few, read_volatile
 from straybit.stores.survey import survey_store
