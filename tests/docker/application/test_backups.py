@@ -287,9 +287,20 @@ def test_only_the_mounted_part_of_a_volume_is_emptied(start):
 @pytest.mark.parametrize("interrupt", ["kill", "full disk"])
 def test_an_interrupted_backup_of_everything_may_fail(start, interrupt):
     """Without a store, the kill hits the service in which the command runs."""
-    padding = "head -c 99999 /dev/zero >{0}/padding"
-    cluster = gallery(start, ["sleep 1", padding, DUMP, TAR], [LOAD, UNTAR])
-    assert "the backup rightly failed" in restores(cluster, interrupt=interrupt).record.why
+    padding = "head -c 99999 /dev/zero >{0}/padding-$$(date +%N)"
+    cluster = gallery(start, ["sleep 3", padding, DUMP, TAR], [LOAD, UNTAR])
+    why = restores(cluster, interrupt=interrupt).record.why
+    assert "the backup rightly failed" in why
+    assert "The last good one was restored" in why
+
+
+def test_a_failed_backup_must_leave_the_last_good_one(start):
+    """This script removes its archive before it writes the next one."""
+    backup = ["rm -f {0}/uploads.tar", "sleep 2", DUMP, TAR]
+    cluster = gallery(start, backup, [LOAD, f"({UNTAR} || true)"])
+    failure = failure_of(cluster, interrupt="kill")
+    assert "your folder /data/uploads in web has lost 2 files after the restore" in failure
+    assert "Write to a temporary name" in failure
 
 
 def test_a_cache_and_a_broker_need_no_backup(start):

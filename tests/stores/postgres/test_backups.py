@@ -150,18 +150,31 @@ def test_dumps_that_lack_something(project):
 
 
 def test_interrupted_dumps(project):
-    """A script passes if it fails when its dump does."""
+    """A script passes if it fails when its dump does, and leaves the last good dump alone."""
     describe(project, IN_THE_JOB)
     kill, full = 'interrupt="kill"', 'interrupt="full disk"'
     cases = {
         "pipefail": Case(
-            "bash -o pipefail -c 'pg_dump | gzip >/backups/all.gz'",
+            "bash -o pipefail -c 'pg_dump | gzip >/backups/new' && mv /backups/new /backups/all.gz",
             UNZIP,
             f"{PASSES} .* rightly failed when the store was killed",
-            says="does not show that a failed one leaves the last good one usable",
+            says="The last good one was restored",
             options=kill,
         ),
-        "full_disk": Case(DUMP, LOAD, f"{PASSES} .* rightly failed when its disk", options=full),
+        "overwrites": Case(
+            "bash -o pipefail -c 'pg_dump | gzip >/backups/all.gz'",
+            UNZIP,
+            "failed",
+            says="has spoiled the last good one",
+            options=kill,
+        ),
+        "full_disk": Case(
+            "pg_dump -f /backups/new && mv /backups/new /backups/all.sql",
+            LOAD,
+            f"{PASSES} .* rightly failed when its disk",
+            says="The last good one was restored",
+            options=full,
+        ),
         "ignored_full_disk": Case(
             f"{DUMP}; echo done",
             LOAD,

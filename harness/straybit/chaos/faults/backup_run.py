@@ -2,7 +2,7 @@
 
 Theory of operation.
 An interrupted backup may fail. If it claims a success, it is the one that is restored.
-If all of them fail, a last one is taken in peace, which shows that the command can work at all.
+Otherwise, the last good backup before it is restored, which the failure must have left usable.
 A small backup takes a fraction of a second, so a first one is timed, and the kills aim by that.
 """
 
@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from concurrent import futures
 from concurrent.futures import Future
 from enum import StrEnum
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -49,6 +50,11 @@ class Interruption(StrEnum):
     FULL_DISK = "full disk"
 
 
+class _GoodBackup(NamedTuple):
+    record: BackupRecord
+    lags_s: dict[BackupFollower, dict[str, float]]
+
+
 class BackupRun:
     """The backups of one trial. `find_leader` returns where a command runs by default."""
 
@@ -74,12 +80,11 @@ class BackupRun:
 
     def take(self, interruption: Interruption | None) -> BackupRecord:
         """Return the backup to restore. Raises CommandError if one fails without a fault."""
-        claimed = None
         if interruption is Interruption.KILL:
-            claimed = self._take_with_kills()
-        elif interruption is Interruption.FULL_DISK:
-            claimed = self._take_on_full_disk()
-        return claimed or self._take_in_peace()
+            return self._take_with_kills()
+        if interruption is Interruption.FULL_DISK:
+            return self._take_with_full_disks()
+        return self._take_in_peace()
 
     def complete(self, record: BackupRecord, follower: BackupFollower) -> BackupRecord:
         """Return the last backup with what only concerns one workload."""
@@ -92,6 +97,23 @@ class BackupRun:
             raise CommandError(f"{failure}\n{_HINTS}")
         return record
 
+    def _remember(self, record: BackupRecord) -> _GoodBackup:
+        """Keep what the next attempt would overwrite."""
+        record.folder = self._drill.inspect_folder()
+        return _GoodBackup(record, dict(self._lags_s))
+
+    def _fall_back(self, good: _GoodBackup) -> BackupRecord:
+        """Return an earlier backup, since the latest attempt has failed."""
+        self._lags_s = good.lags_s
+        return replace(good.record, later_failure=self.failures[-1])
+
+    def _take_with_full_disks(self) -> BackupRecord:
+        """The first attempt has no backup of ours to remove, and so cannot make room that way."""
+        if claimed := self._take_on_full_disk():
+            return claimed
+        good = self._remember(self._take_in_peace())
+        return self._take_on_full_disk() or self._fall_back(good)
+
     def _take_on_full_disk(self) -> BackupRecord | None:
         record = self._prepare()
         record.interruption = "its disk was full"
@@ -99,19 +121,25 @@ class BackupRun:
             if self._run(record, self._churn):
                 self.failures.append(record.interruption)
                 return None
-            if not is_used_up():
+            if not (self.failures or is_used_up()):
                 self.doubt = (
                     "the backup found room on its full disk. Either it removes older ones first, "
                     "which keep_old=False prevents, or it does not write to its `folder`"
                 )
         return record
 
-    def _take_with_kills(self) -> BackupRecord | None:
-        timed = self._take_in_peace()
+    def _take_with_kills(self) -> BackupRecord:
+        good = self._remember(self._take_in_peace())
+        took_s = good.record.ended - good.record.began
         for share in KILL_SHARES:
-            if claimed := self._take_with_kill(share * (timed.ended - timed.began)):
+            claimed = self._take_with_kill(share * took_s)
+            if claimed is None:
+                continue
+            if claimed.interruption or not self.failures:
                 return claimed
-        return None
+            good = self._remember(claimed)  # it has ended before its kill, and mended any harm
+            return self._take_with_kill(0.0) or self._fall_back(good)
+        return self._fall_back(good)
 
     def _take_with_kill(self, after_s: float) -> BackupRecord | None:
         def kill(record: BackupRecord, command: Future[str]) -> None:

@@ -25,7 +25,7 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     With `"everything"`, all services lose their data, as if the machine were gone.
     The test runs on a copy of the application, which reaches no outside host.
     With `interrupt="kill"` or `"full disk"`, that happens in the middle of the backup.
-    The command must then fail, or its backup be good.
+    Its backup must then be good, or the command must fail and leave the last good one usable.
     With `keep_old=False`, the copy of the backup's folder is emptied first.
     """
 
@@ -81,12 +81,10 @@ class _Backup(Fault):
         """The backup has ended long ago."""
 
     def describe_effect(self) -> str:
-        if not (failures := ", and when ".join(self._course.run.failures)):
+        if not (failures := ", and when ".join(dict.fromkeys(self._course.run.failures))):
             return ""
-        return (
-            f"the backup rightly failed when {failures}. A later backup was restored, "
-            "so this does not show that a failed one leaves the last good one usable"
-        )
+        restored = "The last good one" if self._course.record.later_failure else "A later one"
+        return f"the backup rightly failed when {failures}. {restored} was restored"
 
     def explain_doubt(self) -> str:
         return self._course.run.doubt

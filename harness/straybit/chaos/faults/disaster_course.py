@@ -112,7 +112,7 @@ class DisasterCourse:
         record.archive = self.drill.describe_archive()
         self.drill.halt()
         self.workloads.stop()
-        record.folder = self.drill.inspect_folder()
+        record.folder = record.folder or self.drill.inspect_folder()
         pattern = "|".join(digits_of(one.values.run) for one in self._stores)
         self.receipts, record.survivors = self.drill.lose_data(pattern)
 
@@ -154,6 +154,10 @@ class DisasterCourse:
         lines = [f"Before that, {'; '.join(self.receipts.values())}."] if self.receipts else []
         if self.record.interruption:
             lines.append(f"The backup had reported a success, although {self.record.interruption}.")
+        if failure := self.record.later_failure:
+            lines.append(
+                f"A later backup had failed when {failure}, and may have spoiled this one."
+            )
         return lines
 
     def inspect_empty(self, nodes: Collection[str]) -> None:

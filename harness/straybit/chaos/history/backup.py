@@ -25,6 +25,8 @@ class BackupRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     """The keys that were missing before it: lost in a kill, or not yet finished by a worker."""
     interruption: str = ""
     """What straybit did during the backup, as in `the disk of /backups was full`."""
+    later_failure: str = ""
+    """What has made a later backup fail, before the disaster."""
     why_calm: str = ""
     """Why the store was not made to checkpoint or compact during the backup."""
 

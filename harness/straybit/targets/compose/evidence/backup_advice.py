@@ -20,10 +20,13 @@ from straybit.targets.compose.evidence.own_data_advice import explain_places, su
 from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes
 
 _OWN_TOOL = "use the store's own tool, in a way that takes one snapshot of all data."
+_RENAME = (
+    "Write to a temporary name and rename it at the end, "
+    "so that a failed backup never replaces a good one."
+)
 _FAIL_LOUDLY = (
     "let the command fail if any part of it does. A pipe has the status of its last program, "
-    "unless the script begins with `set -o pipefail`. Write to a temporary name and rename it "
-    "at the end, so that a failed backup never replaces a good one."
+    f"unless the script begins with `set -o pipefail`. {_RENAME}"
 )
 
 
@@ -78,6 +81,12 @@ def _diagnose_backup(
     if backup.interruption and not (is_complete or has_only_own_data):
         cause = f"the backup reported a success, although {backup.interruption}."
         yield CauseLine(cause), _FAIL_LOUDLY
+    if backup.later_failure and not (is_complete or has_only_own_data):
+        cause = f"the backup that failed when {backup.later_failure} has spoiled the last good one."
+        yield (
+            CauseLine(cause),
+            f"keep the last good backup until the next one is complete. {_RENAME}",
+        )
     for restore in stores:
         if restore.holes:
             cause = "the backup read parts of the data at different times."
@@ -109,6 +118,11 @@ def _explain_omissions(
         yield (
             f"This backup reported a success, although {backup.interruption}. "
             f"If the test without an interruption passes, {_FAIL_LOUDLY}"
+        )
+    if backup.later_failure:
+        yield (
+            f"A later backup failed when {backup.later_failure}. If the test without an "
+            f"interruption passes, that has spoiled this one. {_RENAME}"
         )
 
 
