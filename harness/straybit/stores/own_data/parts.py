@@ -148,6 +148,7 @@ class Part:
 
     def was_reset(self, restarted: Collection[str]) -> bool:
         """Return whether all its copies were volatile, and in processes that have ended."""
+
         def has_ended(node: str, copy: Contents) -> bool:
             if copy.lifetime is None:
                 return node in restarted

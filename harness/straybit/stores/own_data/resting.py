@@ -78,6 +78,7 @@ def _versions_in(reading: Reading, nodes: Collection[str]) -> set[Hashable]:
 
 def without_versions(reading: Reading) -> Reading:
     """Return a reading without what a restore changes in each item."""
+
     def strip(copy: Contents) -> Contents:
         items = {key: Item(item.digest) for key, item in copy.items.items()}
         buckets = copy.buckets and {
