@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from small_applications import HELLO, POLICY, WEB, python
+from small_applications import HELLO, POLICY, REDIS, WEB, python
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -87,3 +87,30 @@ def test_init_accepts_only_a_service_that_nothing_can_miss(project):
     )
     project.init()
     assert "\n  accept_gaps: [service:idle]\n" in project.description.read_text()
+
+
+def test_a_replica_that_was_promoted_by_hand_is_named(project):
+    """Its next start makes it a replica again. `init` does not draft a way around that."""
+    command = f"{REDIS['command']} --replicaof localhost 1"
+    project.write({"db": REDIS | {"command": command}}, volumes={"data": {}})
+    project.run("docker compose up --wait")
+    project.run("docker compose exec -T db redis-cli replicaof no one")
+
+    cause = "After a start, db takes no writes"
+    assert cause in project.init()
+    assert cause in project.run("pytest chaos-tests -n0 -x", exit_codes=[1])
+
+
+def test_a_password_that_was_set_by_hand_is_named(project):
+    """The description has the right one."""
+    description = {"callers": {}, "stores": {"db": {"kind": "redis", "password": "new-password"}}}
+    services = {"db": REDIS | {"command": f"{REDIS['command']} --requirepass old-password"}}
+    project.write(services, volumes={"data": {}})
+    project.run("docker compose up --wait")
+    change = "redis-cli -a old-password config set requirepass new-password"
+    project.run(f"docker compose exec -T db {change}")
+
+    output, statuses = run(project, services, "nothing", **description)
+
+    assert statuses == ["error"], output
+    assert "After a start, db rejects the login" in output

@@ -39,6 +39,7 @@ from straybit.targets.compose.session import (
     read_description,
 )
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.targets.compose.store_drivers.regressions import describe_regression
 from straybit.targets.compose.system.first_try import check_text, try_description
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.nodes import compose_system
@@ -129,14 +130,17 @@ def start_compose(
 
             with ExitStack() as variables, _own_data(host, session) as removal:
                 session.services.list_processes()  # some stores get longer to start
-                try_description(host, skips_blanks=skips_blanks)
-                for store in host.driven:
-                    store.is_temporary = session.is_temporary
-                    removal.callback(_remove_keys, host, store, session)
-                variables.enter_context(prepared(session.services, description.commands["prepare"]))
-                system = session.repeat_if_excused(
-                    partial(_learn, host, target, application.folder, guard)
-                )
+                with _blaming_regressions(host):
+                    try_description(host, skips_blanks=skips_blanks)
+                    for store in host.driven:
+                        store.is_temporary = session.is_temporary
+                        removal.callback(_remove_keys, host, store, session)
+                    variables.enter_context(
+                        prepared(session.services, description.commands["prepare"])
+                    )
+                    system = session.repeat_if_excused(
+                        partial(_learn, host, target, application.folder, guard)
+                    )
                 session.services.list_processes()
                 if target.traffic is None:
                     system.found_as = os.path.relpath(file)
@@ -153,6 +157,18 @@ def start_compose(
                     yield system
                 finally:
                     system.release_disks()
+
+
+@contextmanager
+def _blaming_regressions(host: ComposeHost) -> Iterator[None]:
+    """If the copy does not work, blame a store that only works in the original, if there is one."""
+    try:
+        yield
+    except TargetError:
+        for store in host.driven:
+            if regression := describe_regression(store, host.services):
+                raise TargetError(regression) from None
+        raise
 
 
 def _share_seed(

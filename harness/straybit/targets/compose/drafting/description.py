@@ -147,7 +147,7 @@ class DescriptionDraft:
                 settings = msgspec.structs.replace(settings, check_own_data=False)
             if self._seen.is_coordinator(cluster):
                 settings = msgspec.structs.replace(settings, rate=0)
-            if store.error and not store.is_rejected:
+            if store.error and not (store.is_rejected or store.regression):
                 settings = msgspec.structs.replace(settings, skip=True)
             self._stores[name] = replace(store, settings=settings)
 
@@ -224,7 +224,7 @@ class DescriptionDraft:
     def blanks(self) -> Iterator[str]:
         """Yield a line for each thing that the user has to fill in, with the reason."""
         for name, store in self._stores.items():
-            if store.error:
+            if store.error and not store.regression:
                 words = "".join(_blank_login(store).values()) or "`skip: true`"
                 yield f"{words} in `stores` of {name}: {store.error}"
         for service, endpoint in self._seen.s3.items():

@@ -35,6 +35,7 @@ from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.session import Say
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.store_drivers.driven_survey import describe_gaps
+from straybit.targets.compose.store_drivers.regressions import describe_regression
 
 _Named = tuple[str, StoreSettings]
 _Result = tuple[TriedStore, DrivenStore | None]
@@ -76,6 +77,8 @@ class DriverTryout:
             if driven is not None:
                 self._cleanup.callback(self._remove_data, driven)
                 tried = replace(tried, error=self._write_and_read(driven))
+                if tried.error:
+                    tried = replace(tried, regression=describe_regression(driven, self._services))
             self._tried[nodes] = tried, driven
 
     def try_cluster(self, names: Collection[str], own: _Named | None = None) -> TriedStore:

@@ -51,7 +51,8 @@ def list_risks(seen: SeenApplication) -> list[str]:
     for event in _Event:
         for reason in reasons[event]:
             by_reason.setdefault(reason, f"{event.value}: {reason}.")
-    return [*by_reason.values(), *_of_a_reboot(seen), *seen.risks]
+    regressions = [store.regression for store in seen.stores if store.regression]
+    return [*regressions, *by_reason.values(), *_of_a_reboot(seen), *seen.risks]
 
 
 def list_precautions(seen: SeenApplication) -> list[str]:

@@ -60,6 +60,8 @@ class TriedStore:
     settings: StoreSettings
     error: str = ""
     is_rejected: bool = False
+    regression: str = ""
+    """What works in the original, and not after a start. Then the settings are not to blame."""
     has_leader: bool = False
     candidates: int = 0
     """How many of its nodes may become the leader."""

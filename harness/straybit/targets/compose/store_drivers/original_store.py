@@ -7,7 +7,7 @@ so no trial on it could lose them. It also lacks the rows that its own first sta
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -57,6 +57,21 @@ def read_dataset_in_original(
         return Reading()
     with _reaching(present, services) as (nodes, connect):
         return read_few(dataset, [node.name for node in nodes], connect)
+
+
+def works_in_original(
+    ask: Callable[[Driver[Any, Any]], object],
+    copies: Sequence[StoreNode[Any]],
+    services: ComposeServices,
+) -> bool:
+    """Return whether the original of the first node answers a question without an error."""
+    if not (present := _with_originals(copies, services)) or copies[0].settings.host:
+        return False
+    with suppress(OSError, EngineError), _reaching(present, services) as (nodes, connect):
+        with closing(connect(nodes[0].name, READ_TIMEOUT_S)) as driver:
+            ask(driver)
+        return True
+    return False
 
 
 def _originals(services: ComposeServices) -> Mapping[str, ContainerDetails]:
