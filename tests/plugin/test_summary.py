@@ -107,7 +107,8 @@ def test_a_trial_without_a_fault_reports_its_data(output, project):
 def test_a_failure_begins_with_the_fault_and_the_harm(output):
     """Its numbers follow, once. So do announcements."""
     assert re.search("test_loss _+\nAfter the kill of gossip-2, writes that .* missing", output)
-    assert len(re.findall(r"\b1 of \d+ acknowledged writes is missing", output)) == 1
+    body, _, _ = output.partition("short test summary info")  # in CI, that has whole messages
+    assert len(re.findall(r"\b1 of \d+ acknowledged writes is missing", body)) == 1
     assert output.count("Restoring the volumes.") == 1
 
 

@@ -69,7 +69,7 @@ def test_a_table_that_may_not_be_read_is_a_gap(project):
     """)
     project.edit('user: "$$POSTGRES_USER"', "user: guest")
 
-    line = "accept_gaps: [data:db:shop.public.orders]"
+    line = "accept_gaps: [data:postgres:shop.public.orders]"
     assert f"`{line}`" in expect_verdicts(project, {KILL: "error"})
 
     project.edit("copy: true", f"copy: true\n  {line}")
