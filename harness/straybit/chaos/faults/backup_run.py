@@ -111,7 +111,11 @@ class BackupRun:
         """The first attempt has no backup of ours to remove, and so cannot make room that way."""
         if claimed := self._take_on_full_disk():
             return claimed
+        at_first = self._drill.inspect_folder()
         good = self._remember(self._take_in_peace())
+        if at_first and (folder := good.record.folder):  # what the failure has left is no backup
+            old_files = min(at_first.old_files, folder.old_files)
+            good.record.folder = replace(folder, old_files=old_files)
         return self._take_on_full_disk() or self._fall_back(good)
 
     def _take_on_full_disk(self) -> BackupRecord | None:
