@@ -9,7 +9,11 @@ from straybit.report.console.failure import explain_error
 from straybit.report.console.lines import describe_test
 from straybit.report.console.summary import LOG_WIDTH
 from straybit.report.console.table import draw_table, row_of
+from straybit.report.suite.saving_steps import TITLE
 from straybit.report.suite.story import ReportedTest
+
+_STEPS = re.compile(rf"^{TITLE}:\n(?:(?!To accept this).*\n?)*", re.MULTILINE)
+"""These depend on the user's containers, which no history has."""
 
 
 def print_test(
@@ -32,5 +36,5 @@ def verdict_in(printout: str) -> list[str]:
 
 def _explain(error: BaseException) -> str:
     """Leave out the same lines as the terminal, which has a command of pytest instead."""
-    lines = gate.quote_lines(explain_error(error)).splitlines()
+    lines = _STEPS.sub("", gate.quote_lines(explain_error(error))).splitlines()
     return "\n".join(line for line in lines if not line.startswith(("replay: ", "flip: ")))
