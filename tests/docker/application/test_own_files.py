@@ -122,6 +122,23 @@ def test_a_log_is_listed_as_disposable(start):
     passes(cluster, Kill("web"))
 
 
+def test_a_busy_start_gets_the_time_to_make_its_files_again(start):
+    """The service answers long before it has built them."""
+    source = f"""
+import os, threading, time
+def build():
+    end = time.monotonic() + 10
+    while time.monotonic() < end:
+        pass
+    open("/srv/assets", "w").write("compiled")
+threading.Thread(target=build).start()
+answer = lambda request: request.path == "/" or os.stat("/srv/assets").st_size
+{SERVE}"""
+    description = {**DESCRIPTION, "prepare": "until curl -fs web:8000/built; do sleep 0.5; done"}
+    notes = notes_of(passes(start({"web": python(source, **POLICY)}, description), DownAndUp()))
+    assert "/srv/assets (a new container makes the same bytes again)" in notes
+
+
 def test_keep_overrules_a_convention(start):
     """This application has its uploads in /tmp."""
     description = {**DESCRIPTION, "own_data": {"web": {"keep": ["/tmp/uploads"]}}}

@@ -14,7 +14,6 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.history.own_data import FileCheck, FileFate, OwnDataCheck, Place
-from straybit.targets.compose.callers.ports import POLL_S
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.description.own_data import OwnDataSettings
@@ -31,9 +30,9 @@ from straybit.targets.compose.own_data.disposal import (
 from straybit.targets.compose.own_data.fates import Aftermath, FilesBefore
 from straybit.targets.compose.own_data.mentions import FileNames
 from straybit.targets.compose.own_data.reader import MAX_FILES, FileReader, list_storages
-from straybit.targets.compose.own_data.restart import SETTLE_S, RestartExperiment
+from straybit.targets.compose.own_data.restart import RestartExperiment
 
-MAX_REBUILD_S = 60.0
+MAX_REBUILD_S = 120.0
 """How long straybit waits for a new container that keeps making lost files again."""
 
 
@@ -167,7 +166,7 @@ class FileWatch:
             ]
             if not lacking or LIVE.now() > deadline:
                 return disposal, fates
-            if not LIVE.wait_until(partial(_has_any, reader, lacking), SETTLE_S, every_s=POLL_S):
+            if not self.experiment.await_rest(partial(_has_any, reader, lacking)):
                 return disposal, fates
 
     def _look(self, before: FilesBefore, reader: FileReader) -> Disposal:

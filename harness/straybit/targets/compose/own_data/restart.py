@@ -16,6 +16,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.callers.ports import POLL_S, listening_ports
+from straybit.targets.compose.containers.activity import is_working
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import CallerSettings
@@ -26,7 +27,9 @@ from straybit.waiting import waiting_for
 from straybit_faults.disk.census_protocol import UNREAD, FileTimes
 
 SETTLE_S = 2.0
-"""How long a service that works may still take to read or to make a file."""
+"""How long a program must have been idle before its start counts as finished."""
+MAX_BUSY_S = 60.0
+"""How long straybit waits for a program that is never idle."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,7 +61,8 @@ class RestartExperiment:
             earliest = LIVE.now() + usual_s
             if not self.await_work():
                 return RestartTrace(why_blind=f"{name} did not work after one more restart")
-            LIVE.pause(max(0, earliest - LIVE.now()) + SETTLE_S)
+            LIVE.pause(max(0, earliest - LIVE.now()))
+            self.await_rest()
 
         with self.open_reader() as reader:
             times = reader.list_times({dirname(path) for path in marked})
@@ -77,6 +81,23 @@ class RestartExperiment:
             give_up=lambda: services.status(self.name) == "exited",
             every_s=POLL_S,
         )
+
+    def await_rest(self, has_news: Callable[[], bool] = lambda: False) -> bool:
+        """Wait until the program is idle, since a worker may answer no probe, or answer early.
+
+        Return True as soon as `has_news` does.
+        """
+        details = self.services.inspect(self.name)
+        busy_at = LIVE.now()
+        deadline = busy_at + MAX_BUSY_S
+        while not has_news():
+            if LIVE.now() > min(deadline, busy_at + SETTLE_S):
+                return False
+            if is_working(self.services.application.engine, details.id, details.state.pid):
+                busy_at = LIVE.now()
+            else:
+                LIVE.pause(POLL_S)
+        return True
 
     def _find_problems(self) -> list[str]:
         services, name = self.services, self.name
