@@ -75,7 +75,7 @@ def test_a_file_that_a_new_container_lacks_is_lost(path, status):
         "/var/log/nginx/access.log.1",
         "/app/migrations/__pycache__/0001_initial.cpython-312.pyc",
         "/home/app/.cache/pip/a",
-        "/root/.bash_history",
+        "/home/app/.bash_history",
         "/app/server.pid",
         "/app/LOCK",
     ],
