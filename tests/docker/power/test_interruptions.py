@@ -35,12 +35,12 @@ def interrupt():
         process.kill()
     os.kill(os.getpid(), {number})
 
-def interrupt_request(agent, line):
+def interrupt_request(agent, line, timeout_s):
     if b'"{step}"' in line:
         if {number} == 9:  # while the agent works
             os.write(agent._client.stdin.fileno(), line)
         interrupt()
-    return exchange(agent, line)
+    return exchange(agent, line, timeout_s)
 
 AgentProcess._exchange = interrupt_request
 if "{step}" == "teardown":

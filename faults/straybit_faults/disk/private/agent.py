@@ -65,7 +65,7 @@ class PrivateDiskAgent:
         needs = {volume: request.needs.get(volume, protocol.DiskNeeds()) for volume in used}
         wishes = {volume: needs[volume].room_bytes for volume in used}
         free = shutil.disk_usage(images).free
-        sizes = choose_sizes(used, free=free, limit=request.max_bytes, wishes=wishes)
+        sizes = choose_sizes(used, free=free, wishes=wishes)
         for volume, folder in self._folders.items():
             loop = LoopDisk(images, sizes[volume], ROOTS / volume)
             self._disks[volume] = PrivateDisk(
@@ -90,19 +90,13 @@ def _perform_on(disk: PrivateDisk, request: protocol.VolumeRequest) -> object:
 
 
 def choose_sizes(
-    used: dict[str, int], *, free: int, limit: int, wishes: Mapping[str, int] = {}
+    used: dict[str, int], *, free: int, wishes: Mapping[str, int] = {}
 ) -> dict[str, int]:
-    """Return the size of each disk. Raises DiskError if there is too much data.
+    """Return the size of each disk. Raises DiskError if the engine's disk is too full.
 
     The disks with `wishes` for more room share what the others leave free.
     """
-    total = sum(used.values())
-    if total > limit:
-        raise DiskError(
-            f"the volumes hold {megabytes(total)}, and the limit is {megabytes(limit)}. "
-            "Use less data"
-        )
-    fixed = int(total * OVERHEAD) + SPARE_BYTES
+    fixed = int(sum(used.values()) * OVERHEAD) + SPARE_BYTES
     room = min(MAX_ROOM_BYTES, (free - fixed) // len(used))
     if room < MIN_ROOM_BYTES:
         raise DiskError(

@@ -57,7 +57,6 @@ class CreateDisks(_Request, frozen=True):
     It has the name of such a volume for each of the user's.
     """
 
-    max_bytes: int
     links: dict[str, str] = {}
     needs: dict[str, DiskNeeds] = {}
 

@@ -15,22 +15,21 @@ PAGE = b"x" * 4096
 
 
 def test_full_disks_cannot_fill_the_engine():
-    """Too much data, or too little room, is refused."""
+    """Only a lack of room limits the data."""
     used = {"a": GB, "b": 0}
-    assert choose_sizes(used, free=100 * GB, limit=GB)["b"] == MAX_ROOM_BYTES
-    assert sum(choose_sizes(used, free=2 * GB, limit=GB).values()) < 1.8 * GB
+    assert choose_sizes(used, free=100 * GB)["b"] == MAX_ROOM_BYTES
+    assert sum(choose_sizes(used, free=2 * GB).values()) < 1.8 * GB
     with pytest.raises(DiskError, match="only 1,500 MB free"):
-        choose_sizes(used, free=3 * GB // 2, limit=GB)
-    with pytest.raises(DiskError, match="the limit is"):
-        choose_sizes(used, free=100 * GB, limit=GB - 1)
+        choose_sizes(used, free=3 * GB // 2)
+    assert choose_sizes({"a": 80 * GB}, free=100 * GB)["a"] > 80 * GB
 
 
 def test_a_store_gets_more_room_only_if_the_engine_has_it():
     """The other disks keep their size."""
     used, wishes = {"a": 0, "b": 0}, {"a": 32 * GB}
-    sizes = choose_sizes(used, free=100 * GB, limit=GB, wishes=wishes)
+    sizes = choose_sizes(used, free=100 * GB, wishes=wishes)
     assert sizes == {"a": 32 * GB, "b": MAX_ROOM_BYTES}
-    assert sum(choose_sizes(used, free=10 * GB, limit=GB, wishes=wishes).values()) < 10 * GB
+    assert sum(choose_sizes(used, free=10 * GB, wishes=wishes).values()) < 10 * GB
 
 
 @pytest.mark.parametrize(

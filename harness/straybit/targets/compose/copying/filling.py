@@ -106,7 +106,7 @@ class Filling:
                     address_files=one.traces.address_files,
                     subnets=dict(self.subnets),
                 )
-                agent.do(request)
+                agent.do(request, size=one.size)
 
     def _is_omitted(self, part: Part, path: str) -> bool:
         return not _as_seen(part, path).isdisjoint(self.omitted)

@@ -37,6 +37,8 @@ _Request = DiskRequest | PrivateRequest | CopyRequest | DrillRequest | GateReque
 AGENT = "straybit.disk-agent"
 """The label of the agent's container."""
 REQUEST_TIMEOUT_S = 600.0
+MIN_BYTES_PER_S = 5 * 10**6
+"""A request that copies data gets more time, for a disk that is this slow."""
 EXIT_TIMEOUT_S = 30.0
 
 _REPLY = msgspec.json.Decoder(DiskReply)
@@ -70,10 +72,14 @@ class AgentProcess:
         """Whether it can take requests."""
         return self._client.poll() is None
 
-    def do(self, request: _Request) -> object:
-        """Perform a request; Ctrl-C waits for it. Raises VolumeRefusedError and EngineError."""
+    def do(self, request: _Request, *, size: int = 0) -> object:
+        """Perform a request that copies `size` bytes. Ctrl-C waits for it.
+
+        Raises VolumeRefusedError and EngineError.
+        """
+        timeout_s = REQUEST_TIMEOUT_S + size // MIN_BYTES_PER_S
         with DeferredSignals(), self._lock:
-            line = self._exchange(msgspec.json.encode(request) + b"\n")
+            line = self._exchange(msgspec.json.encode(request) + b"\n", timeout_s)
         reply = _REPLY.decode(line)
         if reply.refusal:
             raise VolumeRefusedError(reply.refusal)
@@ -81,11 +87,11 @@ class AgentProcess:
             raise EngineError(f"the disk agent failed: {reply.failure}")
         return reply.result
 
-    def ask(self, request: _Request, result_type: type[T]) -> T:
+    def ask(self, request: _Request, result_type: type[T], *, size: int = 0) -> T:
         """Like `do`, for a request that has a result."""
-        return msgspec.convert(self.do(request), result_type)
+        return msgspec.convert(self.do(request, size=size), result_type)
 
-    def _exchange(self, line: bytes) -> bytes:
+    def _exchange(self, line: bytes, timeout_s: float) -> bytes:
         requests, replies = self._client.stdin, self._client.stdout
         assert requests is not None
         assert replies is not None
@@ -94,9 +100,9 @@ class AgentProcess:
             requests.flush()
         poller = select.poll()
         poller.register(replies, select.POLLIN)
-        if not poller.poll(REQUEST_TIMEOUT_S * 1000):
+        if not poller.poll(timeout_s * 1000):
             self._kill()
-            raise EngineError(f"the disk agent did not answer within {REQUEST_TIMEOUT_S:g} s")
+            raise EngineError(f"the disk agent did not answer within {timeout_s:g} s")
         reply: bytes = replies.readline()
         if not reply.endswith(b"\n"):
             self._kill()

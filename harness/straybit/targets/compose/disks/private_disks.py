@@ -23,7 +23,6 @@ from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
-from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit_faults.disk.private import protocol
 
 _UNDO_KEY = "private disks"
@@ -76,7 +75,7 @@ class PrivateDisks:
         images = f"--mount=type=volume,dst={protocol.IMAGES}"
         self.agent = AgentProcess([images, *self.covers.agent_arguments(self._engine)], self.labels)
         with clean_up_on_error(self.remove):
-            request = protocol.CreateDisks(MAX_VOLUME_BYTES, self._links, self._needs)
+            request = protocol.CreateDisks(self._links, self._needs)
             devices = self.agent.ask(request, dict[str, str])
             for volume, link in self._links.items():
                 self._create_volume(link, "--opt=type=ext4", f"--opt=device={devices[volume]}")
@@ -87,7 +86,8 @@ class PrivateDisks:
         record = msgspec.json.encode(self.covers).decode()
         self._create_volume(self._run, f"--label={COVERS}={record}")
         self.may_cover = True
-        self.agent.do(protocol.CoverVolumes())
+        capacity = self.agent.ask(protocol.MeasureCapacity(), int)
+        self.agent.do(protocol.CoverVolumes(), size=capacity)
 
     def cut_power(self, request: protocol.CutPower) -> dict[str, protocol.CutResult]:
         """Perform that request."""
