@@ -163,12 +163,14 @@ def find_outage_tests(store: KnownStore, kinds: Iterable[Kind]) -> Iterator[Draf
     cut = "`Isolate`, during overwrites and deletes" if has_keys else "`Isolate`"
     if store.is_linearizable:
         cut += ", which must be linearizable"
+    if has_keys:
+        kill += "; on a single server, with overwrites and deletes"
+    roll_needs = "several nodes, or no test of a reboot"
+    if Kind.SEND in kinds:
+        roll_needs = "several nodes, a caller, or no test of a reboot"
 
     yield DraftedTest(templates.KILL_TEST, kill)
-    if Kind.TRANSACTION in kinds:
-        fault = "`Kill`, during overwrites and deletes"
-        yield DraftedTest(templates.OVERWRITE_TEST, fault, "a single server")
-    yield DraftedTest(templates.ROLL_TEST, "`RollingRestart`")
+    yield DraftedTest(templates.ROLL_TEST, "`RollingRestart`", roll_needs)
     yield DraftedTest(templates.STORM_TEST, "`Storm`", "several nodes")
     if store.failovers:
         yield DraftedTest(templates.FAILOVER_TEST, cut, "a failover")

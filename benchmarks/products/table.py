@@ -26,7 +26,6 @@ FAULTS = {
     "`down` and `up`": ("test_the_application_survives_down",),
     "a store is killed or restarted": (
         "test_a_killed_node",
-        "test_a_kill_undoes",
         "test_a_rolling_restart",
         "test_a_killed_queue",
     ),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from typing import Any, overload
@@ -28,6 +29,7 @@ from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
 from straybit.chaos.users_clients import UsersStores
+from straybit.chaos.workload.catalog import WorkloadChoice
 from straybit.chaos.workload.connections.client import Client
 from straybit.chaos.workload.protocol import MAX_WRITES
 from straybit.chaos.workload.s3_clients import (
@@ -100,7 +102,7 @@ class Cluster:
         title: str = ...,
         checksum: str | None = ...,
         trace: bool = ...,
-        workload: str | None = ...,
+        workload: WorkloadChoice = ...,
     ) -> StormTrial: ...
 
     @overload
@@ -111,7 +113,7 @@ class Cluster:
         aftershock: bool = ...,
         checksum: str | None = ...,
         trace: bool = ...,
-        workload: str | None = ...,
+        workload: WorkloadChoice = ...,
     ) -> Trial: ...
 
     def trial(
@@ -121,7 +123,7 @@ class Cluster:
         aftershock: bool = False,
         checksum: str | None = DEFAULT_CHECKSUM,
         trace: bool = False,
-        workload: str | None = None,
+        workload: WorkloadChoice = None,
     ) -> Trial | StormTrial:
         """Return a trial of these faults, for use in a `with` block.
 
@@ -136,6 +138,7 @@ class Cluster:
         and a wrong value that a node sends on is wrong data, even if no `state` shows it.
         With `workload="mixed"`, several clients also overwrite, read and delete a few hot keys.
         With `workload="transactions"`, they run transactions, whose isolation is checked.
+        With `workload=["mixed", "transactions"]`, they do both.
         """
         if len(flips) == 1 and isinstance(flips[0], Storm):
             self._workloads.require(workload)
@@ -165,7 +168,13 @@ class Cluster:
         return trial
 
     def _storm(
-        self, storm: Storm, *, title: str, checksum: str | None, trace: bool, workload: str | None
+        self,
+        storm: Storm,
+        *,
+        title: str,
+        checksum: str | None,
+        trace: bool,
+        workload: WorkloadChoice,
     ) -> StormTrial:
         def new_trial(steps: Sequence[Step], round_title: str) -> Trial:
             return Cluster.trial(
@@ -179,7 +188,7 @@ class Cluster:
 
         options = "" if checksum == DEFAULT_CHECKSUM else f", checksum={checksum!r}"
         if workload not in (None, self._workloads.widest):
-            options += f', workload="{workload}"'
+            options += f", workload={json.dumps(workload)}"
         return StormTrial(
             storm,
             self._site,

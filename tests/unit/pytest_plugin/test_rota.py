@@ -26,10 +26,10 @@ def finish(rota, name):
 
 @pytest.mark.parametrize(
     ("count", "long", "order"),
-    [(4, [3], [0, 3, 1, 2]), (4, [0, 2], [1, 0, 2, 3]), (1, [0], [0]), (0, [], [])],
+    [(4, [3], [0, 1, 3, 2]), (5, [0, 2], [1, 3, 0, 2, 4]), (1, [0], [0]), (0, [], [])],
 )
-def test_a_quick_test_comes_first_and_then_the_long_ones(count, long, order):
-    """So there is an early verdict, and no late end."""
+def test_two_quick_tests_come_first_and_then_the_long_ones(count, long, order):
+    """So there are early verdicts, and no late end."""
     assert order_tests(count, long) == order
 
 

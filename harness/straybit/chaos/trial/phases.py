@@ -39,6 +39,7 @@ from straybit.chaos.trial.states import silent_services
 from straybit.chaos.trial.steps import TrialSteps
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
+from straybit.chaos.workload.catalog import WorkloadChoice
 from straybit.environment import LoggingBackend
 from straybit.journal import records
 from straybit.target import System
@@ -54,7 +55,7 @@ class _Options(msgspec.Struct, frozen=True, kw_only=True):
     aftershock: bool
     start: float | None
     raises: bool
-    workload: str | None
+    workload: WorkloadChoice
 
 
 class Phases:
@@ -82,7 +83,7 @@ class Phases:
         workloads: Workloads | None = None,
         tracer: Tracer | None = None,
         plan: Sequence[BoundStep] | None = None,
-        workload: str | None = None,
+        workload: WorkloadChoice = None,
     ) -> None:
         shared = shared_state_of(system)
         self._subject = Subject(system, shared.requests if shared else None)

@@ -80,7 +80,7 @@ class Trial(StoreTrial):
     With `raises=False`, harm does not raise an exception.
     With `asserts_recovery=False`, a late recovery on a busy machine does not void the trial.
     A cluster passes a `plan`, a `tracer`, and the `fault_log` and `workloads` of its test.
-    `workload` is the name of one more of these, as for `cluster.trial`.
+    `workload` names more of these, as for `cluster.trial`.
     `ended_by` is the type of the exception that ended the `with` block.
     Raises ValueError if there are no flips or two are the same,
     and FlipIdError for an impossible flip.

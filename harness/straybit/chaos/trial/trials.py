@@ -26,6 +26,7 @@ from straybit.chaos.trial.storm_watcher import StormWatcher
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.with_blocks import WithBlocks
 from straybit.chaos.trial.workloads import Workloads
+from straybit.chaos.workload.catalog import WorkloadChoice
 from straybit.chaos.workload.tap import ClientTap
 from straybit.environment import seed_of
 from straybit.journal.records import Recovery
@@ -76,7 +77,7 @@ class Trials(SharedState):
         fault_log: FaultLog | None = None,
         workloads: Workloads | None = None,
         tracer: Tracer | None = None,
-        workload: str | None = None,
+        workload: WorkloadChoice = None,
     ) -> Trial:
         """Return a trial of these flips.
 

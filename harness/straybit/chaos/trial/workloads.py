@@ -19,7 +19,13 @@ from straybit.chaos.errors import (
 )
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.history.survey import StoreSurvey
-from straybit.chaos.workload.catalog import BY_NAME, WORKLOADS, WorkloadType
+from straybit.chaos.workload.catalog import (
+    BY_NAME,
+    WORKLOADS,
+    WorkloadChoice,
+    WorkloadType,
+    names_in,
+)
 from straybit.chaos.workload.connections.store import DataWatch, Store
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import (
@@ -145,19 +151,18 @@ class Workloads:
         """Whether the last round of a storm has left some earlier data for another one."""
         return any(workload.has_unread for workload in self.current or ())
 
-    def require(self, name: str | None) -> None:
-        """Raise UnsupportedError unless a trial can have the workload of this name."""
-        if name is None:
-            return
-        if not isinstance(name, str) or name not in BY_NAME:
-            names = " or ".join(f'"{known}"' for known in BY_NAME)
-            raise UnsupportedError(f"there is no workload {name!r}; pass {names}, or nothing")
-        if self.max_writes and not self._stores_for(BY_NAME[name]):
-            raise UnsupportedError(f"{BY_NAME[name].noun} needs {BY_NAME[name].needs}")
+    def require(self, choice: WorkloadChoice) -> None:
+        """Raise UnsupportedError unless a trial can have each of the chosen workloads."""
+        for name in names_in(choice):
+            if not isinstance(name, str) or name not in BY_NAME:
+                names = " or ".join(f'"{known}"' for known in BY_NAME)
+                raise UnsupportedError(f"there is no workload {name!r}; pass {names}, or nothing")
+            if self.max_writes and not self._stores_for(BY_NAME[name]):
+                raise UnsupportedError(f"{BY_NAME[name].noun} needs {BY_NAME[name].needs}")
 
     @contextmanager
     def reserved(
-        self, name: str | None = None, *, stopped: Collection[str] = ()
+        self, choice: WorkloadChoice = None, *, stopped: Collection[str] = ()
     ) -> Iterator[Callable[[], WorkloadStart]]:
         """End the current workload for a new trial, and yield what begins the trial's own.
 
@@ -170,7 +175,7 @@ class Workloads:
             if self._storm is None:
                 self.check_and_end()
                 self._adapt(stopped)
-            yield partial(self.begin, name)
+            yield partial(self.begin, choice)
         finally:
             self._reservation.release()
 
@@ -178,8 +183,8 @@ class Workloads:
         for store in () if self._log.active else self.stores_in_use:
             store.adapt(stopped)
 
-    def begin(self, name: str | None = None) -> WorkloadStart:
-        """Replace the current workloads by the usual one, and any that has this `name`.
+    def begin(self, choice: WorkloadChoice = None) -> WorkloadStart:
+        """Replace the current workloads by the usual one, and those of the `choice`.
 
         They store their first data. Raises EarlyLossError if a store lacks some of that,
         and InvalidTrial if one must not be written.
@@ -201,7 +206,7 @@ class Workloads:
         workloads: list[Workload] = []
         try:
             for workload_type in WORKLOADS:
-                if workload_type.name in (None, name):
+                if workload_type.name in (None, *names_in(choice)):
                     workloads += self._open(workload_type, workloads)
         except NotReadyError as error:
             if error.is_loss and must_work and self.fails_on_early_loss:

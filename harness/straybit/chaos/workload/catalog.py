@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.messages.rehearsal import MessageRehearsal
 from straybit.chaos.workload.messages.workload import Messages
@@ -14,6 +16,8 @@ from straybit.chaos.workload.rehearsal import Rehearsal
 from straybit.chaos.workload.transactions.workload import Transactions
 
 WorkloadType = type[Workload]
+WorkloadChoice = str | Sequence[str] | None
+"""The argument `workload` of a trial: the name of one more workload, or a list of names."""
 
 WORKLOADS: tuple[WorkloadType, ...] = (WriteOnce, HotKeys, Messages, Transactions)
 BY_NAME = {workload.name: workload for workload in WORKLOADS if workload.name}
@@ -22,6 +26,14 @@ _REHEARSALS: dict[WorkloadType, type[Rehearsal]] = {
     WriteOnce: KeyRehearsal,
     Messages: MessageRehearsal,
 }
+
+
+def names_in(choice: WorkloadChoice) -> tuple[str, ...]:
+    """Return the names of the workloads that a trial has asked for."""
+    if choice is None:
+        return ()
+    is_one = isinstance(choice, str) or not isinstance(choice, Sequence)
+    return (str(choice),) if is_one else tuple(choice)
 
 
 def usual_workloads(store: Store) -> list[WorkloadType]:

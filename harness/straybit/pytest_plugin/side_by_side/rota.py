@@ -6,6 +6,9 @@ from collections import deque
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
+QUICK_FIRST = 2
+"""How many tests precede the long ones: in an application, the reboot, and `down` and `up`."""
+
 
 @dataclass
 class _Worker:
@@ -22,9 +25,9 @@ class _Worker:
 
 
 def order_tests(count: int, long: Collection[int]) -> list[int]:
-    """Put the `long` tests early, so that they do not end late; but begin with a quick verdict."""
+    """Put the `long` tests early, so that they do not end late; but begin with quick verdicts."""
     quick = [test for test in range(count) if test not in long]
-    return [*quick[:1], *sorted(long), *quick[1:]]
+    return [*quick[:QUICK_FIRST], *sorted(long), *quick[QUICK_FIRST:]]
 
 
 class Rota:

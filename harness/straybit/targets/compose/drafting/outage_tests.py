@@ -79,10 +79,11 @@ class OutageTests(Family):
             last.update(workload=templates.MIXED_WORKLOAD, more=f"    {self._promises(cluster)}\n")
         if outages and self._has_transactions(cluster):
             first = next(iter(outages.values()))
-            # A trial has only one of these workloads, and a single server has no storm.
-            if is_alone and "workload" in first:
-                outages[templates.OVERWRITE_TEST] = first | {"wait": f"trial.watch({KILL_S})"}
-            first.update(workload=templates.TRANSACTIONS, more=templates.ISOLATION)
+            if "workload" in first:  # it is the only outage
+                more = templates.ISOLATION + first["more"]
+                first.update(workload=templates.BOTH_WORKLOADS, more=more)
+            else:
+                first.update(workload=templates.TRANSACTIONS, more=templates.ISOLATION)
         for template, values in outages.items():
             self._outline.add(
                 template, cluster, node=node, **{"workload": "", "more": "", **values}
@@ -172,13 +173,25 @@ class OutageTests(Family):
             self._outline.add(templates.FULL_COPY_TEST, cluster, kind=kind, group=argument)
 
     def add_roll(self, cluster: SeenCluster) -> None:
-        """Add a rolling restart."""
+        """Add a rolling restart, unless the orderly reboot asks the same."""
+        if self._is_restart_covered(cluster):
+            return
         if reason := self._outline.why_unstoppable(cluster):
             self._outline.omit("a rolling restart", cluster, reason)
             return
         self._outline.add(
             templates.ROLL_TEST, cluster, nodes=self._outline.names_source(cluster.services)
         )
+
+    def _is_restart_covered(self, cluster: SeenCluster) -> bool:
+        """Return whether the orderly reboot and the kill leave a restart nothing to show.
+
+        A broker that stops in order tells its clients so, and some of them then never reconnect.
+        Only a restart shows that, because a reboot also starts those clients anew.
+        """
+        is_alone = len(self._seen.nodes_of(cluster.services)) == 1
+        has_broker_clients = Kind.SEND in self._kinds_of(cluster) and self._seen.checked_callers
+        return self._outline.is_tested_as_a_whole and is_alone and not has_broker_clients
 
     def add_down_and_up(self, cluster: SeenCluster) -> None:
         """A store also needs what its coordinator keeps."""

@@ -36,13 +36,6 @@ def test_a_killed_node_comes_back{suffix}(cluster):
         {wait}
     trial.expect_recovered()
 {more}"""
-OVERWRITE_TEST = """
-def test_a_kill_undoes_no_overwrite_or_delete{suffix}(cluster):
-    node = {node}
-    with cluster.trial({fault}{workload}) as trial:
-        {wait}
-    trial.expect_recovered()
-{more}"""
 ROLL_TEST = """
 def test_a_rolling_restart_loses_nothing{suffix}(cluster):
     with cluster.trial(RollingRestart({nodes})) as trial:  # image="NAME" makes it an upgrade
@@ -73,6 +66,7 @@ def test_a_failover_loses_nothing{suffix}(cluster):
 {more}"""
 MIXED_WORKLOAD = ', workload="mixed"'
 TRANSACTIONS = ', workload="transactions"'
+BOTH_WORKLOADS = ', workload=["mixed", "transactions"]'
 ISOLATION = """\
     trial.expect_isolation()  # the level in force. If you rely on more, pass "serializable"
 """
@@ -224,23 +218,22 @@ def test_a_changed_write_is_not_stored{suffix}(cluster):
         {expectation}
 """
 ORDER = (
-    MD5_TEST,
-    CRC_TEST,
-    KILL_TEST,
-    OVERWRITE_TEST,
-    FAILOVER_TEST,
-    ROLL_TEST,
     REBOOT_TEST,
     REBOOT_WITH_STORES_TEST,
-    ORDERLY_REBOOT_TEST,
-    POWER_TEST,
-    ROT_TEST,
     WHOLE_DOWN_TEST,
-    DOWN_TEST,
+    ORDERLY_REBOOT_TEST,
     UPDATE_TEST,
     SERVICE_KILL_TEST,
     QUEUE_TEST,
     FULL_DISK_TEST,
+    MD5_TEST,
+    CRC_TEST,
+    KILL_TEST,
+    FAILOVER_TEST,
+    ROLL_TEST,
+    POWER_TEST,
+    ROT_TEST,
+    DOWN_TEST,
     FULL_COPY_TEST,
     PARTITION_TEST,
     COORDINATOR_TEST,
@@ -249,8 +242,9 @@ ORDER = (
     MESSAGE_TEST,
     WRITE_TEST,
 )
-"""The quickest tests, and those that fail most often, come first.
+"""The tests of an application come before those of its stores.
 
+Within each part, the quickest tests and those that fail most often come first.
 A cluster that fails one of the last three may stay damaged.
 """
 FAULTS = (

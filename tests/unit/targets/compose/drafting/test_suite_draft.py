@@ -326,8 +326,7 @@ def test_a_promise_that_may_not_apply_is_only_a_comment(facts):
 def test_a_single_sql_server_gets_both_overwrites_and_transactions(kind, program):
     """Its only outage is a kill, and it has no storm."""
     tests = Drafts({}, programs={"a": program}, stores=[tried(kind, "a")]).tests
-    assert tests.count('Kill(node), workload="mixed"') == 1
-    assert tests.count('Kill(node), workload="transactions"') == 1
+    assert re.findall(r"Kill\(node\)(.*)\) as", tests) == [', workload=["mixed", "transactions"]']
     assert tests.count("expect_isolation") == 1
 
 
@@ -499,19 +498,38 @@ def test_an_application_is_rebooted_and_replaced_as_a_whole():
     facts = {"callers": callers, "callees": ["a", "b"], "with_volumes": ["a"], "holders": ["a"]}
     drafts = with_keys({}, {"a": "postgres"}, description=COPY, **facts)
     faults = re.findall(r"(?m)^ +with cluster\.trial\((\w+\(.*?\))", drafts.tests)
-    assert faults[3:] == [
+    assert faults == [
         "Reboot(stores_late_s=seconds)",
-        "OrderlyReboot()",
-        'BitRot(node, path="base/*")',
         "DownAndUp()",
+        "OrderlyReboot()",
         'Update("b")',
+        "Kill(node)",
+        'BitRot(node, path="base/*")',
     ]
-    assert re.findall(r"trial.watch\((\d+)\)", drafts.tests)[:2] == ["8", "2"]
+    assert "trial.watch(8)" in drafts.tests
     assert any("nothing would come back" in risk for risk in drafts.risks)
 
     in_place = with_keys({}, {"a": "postgres"}, description={"copy": False}, **facts)
     assert "Reboot" not in in_place.tests
     assert "a reboot or an update: those need a copy" in in_place.omissions
+
+
+@pytest.mark.parametrize(
+    ("links", "programs", "facts", "has_roll"),
+    [
+        pytest.param({}, {"a": "postgres"}, {"callers": {"edge": WEB}}, False, id="a database"),
+        pytest.param({}, {"a": "postgres"}, {}, True, id="no reboot"),
+        pytest.param(TRIO, ETCD, {"callers": {"edge": WEB}}, True, id="a cluster"),
+        pytest.param({}, {"a": "nats-server"}, {"callers": {"edge": WEB}}, True, id="a broker"),
+        pytest.param({}, {"a": "nats-server"}, {"with_policy": ["a"]}, False, id="no clients"),
+    ],
+)
+def test_the_orderly_reboot_covers_the_restart_of_a_single_server(links, programs, facts, has_roll):
+    """A broker's clients may take its goodbye for final, which only a restart shows."""
+    store = tried(programs["a"].removesuffix("-server"), programs)
+    tests = Drafts(links, description=COPY, programs=programs, stores=[store], **facts).tests
+    assert ("def test_a_rolling_restart" in tests) == has_roll
+    assert has_roll or "OrderlyReboot()" in tests
 
 
 def test_a_service_without_a_policy_is_a_risk():
