@@ -125,6 +125,15 @@ def test_other_trials_have_no_hot_keys(simulated, nodes):
         simulated.trial(workload="mxied")
 
 
+@pytest.mark.parametrize(
+    ("second", "message"), [("transactions", "needs PostgreSQL"), ("mxied", "no workload 'mxied'")]
+)
+def test_each_workload_of_a_list_must_be_possible(simulated, nodes, second, message):
+    """A trial never runs with only some of them."""
+    with as_workload(simulated, nodes), pytest.raises(UnsupportedError, match=message):
+        simulated.trial(workload=["mixed", second])
+
+
 class TestHarm:
     def test_a_value_that_nobody_wrote_fails(self, mixed, nodes):
         """One read is enough."""
