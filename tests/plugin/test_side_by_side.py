@@ -22,8 +22,8 @@ def note(*words):
 @pytest.fixture
 def share(pytestconfig):  # stands in for the start of the first copy
     def share(free_memory=10**12):
-        room = dict(free_memory=free_memory, free_disk=10**12, cores=2)
-        footprint = Footprint(memory=1, disk=1, start_s=1, **room)
+        room = dict(free_memory=free_memory, free_disk=10**12, free_ranges=30, cores=2)
+        footprint = Footprint(memory=1, disk=1, start_s=1, networks=1, **room)
         pytestconfig.stash[WORKER].keep_seed(Handover(key="", starter=b"", removal=[]), footprint)
     return share
 
@@ -52,6 +52,11 @@ BROKEN_WORKERS = """
 if "CONTROLLER_HAS_STARTED" in os.environ:
     raise RuntimeError("broken in a worker")
 os.environ["CONTROLLER_HAS_STARTED"] = "1"
+"""
+BUSY_MACHINE = """
+from straybit.pytest_plugin.side_by_side import cores
+
+cores.measure_cores = lambda: cores.Cores(total=2, busy=2)
 """
 LATE_REPORTS = """
 from straybit.pytest_plugin.side_by_side.controller import Controller
@@ -120,6 +125,14 @@ def test_a_lack_of_memory_overrides_the_option(run):
     done.assert_outcomes(passed=7)
     assert len(events) == 1
     assert "Running only one test at a time, since a copy may need" in done.stdout.str()
+
+
+def test_a_busy_machine_gets_fewer_workers(run):
+    """The run says why. The load is imitated, since this machine may be busy or idle."""
+    done, events = run("def test_a(share): share()", hooks=BUSY_MACHINE)
+    done.assert_outcomes(passed=7)
+    assert len(events) == 1
+    assert "only one test at a time, since other programs keep 2.0 of 2 cores" in done.stdout.str()
 
 
 def test_a_dead_worker_fails_only_its_own_test(run):

@@ -103,7 +103,7 @@ def suite(project):
 
     def write(tests):
         (project.folder / "test_it.py").write_text(f"{LOSETUP=}\n{HEAD}{tests}")
-        return "pytest --straybit-target=compose.yaml --straybit-report=report"
+        return "pytest -n2 --straybit-target=compose.yaml --straybit-report=report"
 
     yield write
     disks = set((project.folder / "disks").read_text().splitlines())

@@ -47,6 +47,7 @@ DEFAULT_HOST = "unix:///var/run/docker.sock"
 OWN_CLIENTS: WeakSet[docker.APIClient] = WeakSet()
 """straybit's clients of the SDK. Unlike those of a test, they may reach the original of a copy."""
 
+_NO_RANGE = "the engine has no address range left: remove networks that are not in use"
 _HINTS = (
     ("no such image", "make it with `straybit image`"),
     (
@@ -68,10 +69,8 @@ _HINTS = (
             "for example with `docker system df` and `docker system prune`"
         ),
     ),
-    (
-        "could not find an available",
-        "the engine has no address range left: remove networks that are not in use",
-    ),
+    ("could not find an available", _NO_RANGE),
+    ("address pools have been fully subnetted", _NO_RANGE),
     (
         "cannot restrict inter-container",
         "load the kernel module br_netfilter (`modprobe br_netfilter`)",

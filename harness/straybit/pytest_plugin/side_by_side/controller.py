@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import threading
 from collections.abc import Generator
 from contextlib import ExitStack, closing, suppress
@@ -15,42 +14,29 @@ from xdist.dsession import Interrupted
 from xdist.scheduler import LoadScheduling
 from xdist.workermanage import WorkerController
 
-from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.owner import this_owner
 from straybit.pytest_plugin.side_by_side import keys, messages
+from straybit.pytest_plugin.side_by_side.cores import Cores
 from straybit.pytest_plugin.side_by_side.display import Display
 from straybit.pytest_plugin.side_by_side.messages import Line, Reply
 from straybit.pytest_plugin.side_by_side.rota import Rota, order_tests
 from straybit.targets.compose.copying.footprint import Footprint
 from straybit.targets.compose.copying.handover import Handover
 
-COPIES_PER_CORE = 2
-"""A test waits for most of its time."""
-MAX_WORKERS = 8
-"""With more, a drafted suite would still take as long as its storm."""
 CLEANUP_TIMEOUT_S = 120.0
 """How long interrupted workers may take to remove their copies. Their guardians go on after it."""
 
 
-def count_workers() -> int:
-    """Return the most that the cores allow. Without an engine, one process reports that."""
-    try:
-        engine_cores = int(ask_docker(["info", "--format={{.NCPU}}"]))
-    except (EngineError, ValueError):
-        return 0
-    return min(MAX_WORKERS, COPIES_PER_CORE * min(engine_cores, os.cpu_count() or 1))
-
-
 class Controller:
-    """A plugin. It `is_automatic` unless the user has chosen the number of workers.
+    """A plugin. `cores` have set the number of workers; None if the user has chosen it.
 
     Each worker's messages arrive in a thread of its own. `lock` guards all members.
     """
 
-    def __init__(self, config: pytest.Config, *, is_automatic: bool) -> None:
+    def __init__(self, config: pytest.Config, *, cores: Cores | None) -> None:
         self._config = config
-        self._is_automatic = is_automatic
+        self._cores = cores
         self.lock = threading.Condition()
         self.rota = Rota()
         self.long_tests: list[int] = []
@@ -173,7 +159,12 @@ class Controller:
 
     def _make_room(self, name: str, footprint: Footprint) -> None:
         wanted = len(self._config.getoption("tx"))
-        self.rota.places, reason = footprint.limit(wanted, is_automatic=self._is_automatic)
+        cores = self._cores
+        self.rota.places, reason = footprint.limit(
+            wanted, is_automatic=cores is not None, busy_cores=cores.busy if cores else 0.0
+        )
+        if cores and not reason:
+            reason = cores.describe_load()
         if reason and len(self.rota.order) > self.rota.places:
             tests = f"{self.rota.places} tests" if self.rota.places > 1 else "one test"
             self._show(name, Line(f"straybit: Running only {tests} at a time, since {reason}."))

@@ -23,14 +23,16 @@ def choose_workers(config: pytest.Config) -> None:
     """Set xdist's options if the tests run on copies. Call it before xdist reads them."""
     if not (_may_distribute(config) and _names_copy(config)):
         return
-    from straybit.pytest_plugin.side_by_side.controller import Controller, count_workers  # noqa: PLC0415 - only for copies
+    from straybit.pytest_plugin.side_by_side.controller import Controller  # noqa: PLC0415 - only for copies
+    from straybit.pytest_plugin.side_by_side.cores import measure_cores  # noqa: PLC0415 - as above
 
     option = config.option
-    is_automatic = option.numprocesses in (None, "auto", "logical")
-    if is_automatic:
-        option.numprocesses = count_workers()
+    cores = None
+    if option.numprocesses in (None, "auto", "logical"):
+        cores = measure_cores()
+        option.numprocesses = cores.workers if cores else 0  # one process reports a missing engine
     if option.numprocesses:
-        config.pluginmanager.register(Controller(config, is_automatic=is_automatic), PLUGIN)
+        config.pluginmanager.register(Controller(config, cores=cores), PLUGIN)
 
 
 def register_worker(config: pytest.Config) -> None:

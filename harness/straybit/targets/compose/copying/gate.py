@@ -18,8 +18,9 @@ from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedErro
 from straybit_faults.gate import protocol
 from straybit_faults.gate.protocol import Lookup
 
-_SEALED = ("--internal", "--ipv6=false", "--opt=com.docker.network.bridge.inhibit_ipv4=true")
-"""With the last option, the engine's host has no address in the network."""
+_WITHOUT_HOST = "com.docker.network.bridge.inhibit_ipv4"
+"""With this option, the engine's host has no address in the network."""
+_SEALED = ("--internal", "--ipv6=false", f"--opt={_WITHOUT_HOST}=true")
 _CONFINEMENT = (
     "--read-only",
     "--log-driver=none",
@@ -71,6 +72,7 @@ class Gate:
                 subnets[fixed[key]] = self._create_with_range(name, fixed[key])
             else:
                 self._create(name, *_SEALED)
+            self._require_sealed(name)
         first, *others = self._networks.values()
         # It must not ask the host's name server for the name of a caller that has gone.
         self._agent = self._start_agent(first, "--dns=127.0.0.1", *_FOR_VISITOR)
@@ -85,6 +87,17 @@ class Gate:
     def _create(self, name: str, *options: str) -> None:
         labels = [f"--label={key}={value}" for key, value in self._labels.items()]
         self._guardian.do(DockerCall(("network", "create", *labels, *options, name)))
+
+    def _require_sealed(self, name: str) -> None:
+        """Podman drops an option that it does not know, and creates the network anyway."""
+        reply = self._engine.ask(lambda api: api.inspect_network(name), "the copy has no network")
+        options = reply.get("Options") or {}
+        if not (reply.get("Internal") and options.get(_WITHOUT_HOST) == "true"):
+            raise EngineError(
+                "This engine cannot seal a copy: it has not made an internal network with the "
+                f"option {_WITHOUT_HOST}, so the copy could reach your machine and your own "
+                "application. Use Docker Engine."
+            )
 
     def _create_with_range(self, name: str, old: str) -> str:
         """Keep the range if it is free. A fixed address needs one that was asked for by number."""

@@ -13,6 +13,7 @@ from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.copying.footprint import Footprint
+from straybit.targets.compose.copying.ranges import count_free_ranges
 from straybit.targets.compose.copying.sources import start_copy_agent
 from straybit_faults.disk.copy_protocol import SEED, MeasureRoom, Room
 
@@ -49,15 +50,19 @@ def measure_footprint(
     labels = {RUN: copy.run_label, OWNER: this_owner()}
     with closing(start_copy_agent(image, [f"--mount=type=volume,dst={SEED}"], labels)) as agent:
         room = agent.ask(MeasureRoom(), Room)
+    info = engine.info()
+    networks = engine.ask(lambda api: api.networks(), "networks cannot be listed")
     return Footprint(
         memory=usage.memory or UNCOUNTED_BYTES * len(ids),
         disk=disk,
         calls_outside=calls_outside,
         has_writes=has_writes,
         start_s=usage.processor_s,
+        networks=len(copy.model["networks"]) + calls_outside,  # the relays have one more
         free_memory=room.memory,
         free_disk=room.disk,
-        cores=engine.info().get("NCPU") or 1,
+        free_ranges=count_free_ranges(info, networks),
+        cores=info.get("NCPU") or 1,
     )
 
 

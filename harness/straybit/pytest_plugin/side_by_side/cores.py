@@ -1,0 +1,64 @@
+"""How many workers the processors have time for."""
+
+from __future__ import annotations
+
+import math
+import os
+from dataclasses import dataclass
+
+import psutil
+
+from straybit.backends.containers.engine import EngineError, ask_docker
+
+COPIES_PER_CORE = 2
+"""A test waits for most of its time."""
+MAX_WORKERS = 8
+"""With more, a drafted suite would still take as long as its storm."""
+SAMPLE_S = 0.3
+"""How long the processors are watched, if the last minute had any load that matters."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Cores:
+    """The `total` that copies could use, and how many of those other programs keep `busy`."""
+
+    total: int
+    busy: float = 0.0
+
+    @property
+    def workers(self) -> int:
+        """How many copies the idle ones can serve."""
+        return _count_workers(self.total - self.busy)
+
+    def describe_load(self) -> str:
+        """Return a clause if other programs cost a worker, and else an empty string."""
+        if self.workers == _count_workers(self.total):
+            return ""
+        return f"other programs keep {self.busy:.1f} of {self.total} cores busy. -n overrides that"
+
+
+def _count_workers(cores: float) -> int:
+    return min(MAX_WORKERS, max(1, math.ceil(COPIES_PER_CORE * cores)))
+
+
+def measure_cores() -> Cores | None:
+    """Return None without an engine. Call it before the run puts its own load on the machine."""
+    try:
+        engine_cores = int(ask_docker(["info", "--format={{.NCPU}}"]))
+    except (EngineError, ValueError):
+        return None
+    own_cores = os.cpu_count() or 1
+    total = min(engine_cores, own_cores)
+    idle = min(total, own_cores - _measure_load(own_cores))
+    return Cores(total=total, busy=total - idle)
+
+
+def _measure_load(cores: int) -> float:
+    """Return how many cores are busy, both now and on the average of the last minute.
+
+    The average alone would count a build that has ended, and the sample alone a short burst.
+    """
+    average, _, _ = os.getloadavg()
+    if average < 1 / COPIES_PER_CORE:
+        return average
+    return min(average, cores * psutil.cpu_percent(SAMPLE_S) / 100)
