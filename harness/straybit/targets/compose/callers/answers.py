@@ -22,20 +22,25 @@ class PageAnswer:
     location: str = ""
     title: str = ""
     links: tuple[str, ...] = field(default=(), compare=False)
+    media_type: str = ""
+    body: str = field(default="", compare=False, repr=False)
+    """As much of it as was read."""
 
     @classmethod
-    def of_reply(cls, status: int, location: str, html: str) -> PageAnswer:
+    def of_reply(
+        cls, status: int, location: str, body: str, *, media_type: str = "text/html"
+    ) -> PageAnswer:
         """Read the parts of a reply that show which page it is."""
         parser = _PageParser()
         with suppress(AssertionError):  # how the parser rejects an unknown declaration
-            parser.feed(html)
+            parser.feed(body if "html" in media_type else "")
         try:
             urlsplit(location)
         except ValueError:
             location = ""
         title = " ".join(parser.title.split())
         links = tuple(filter(None, [location, *parser.links]))
-        return cls(status, location, title, links)
+        return cls(status, location, title, links, media_type, body)
 
     @property
     def is_failure(self) -> bool:
@@ -46,6 +51,11 @@ class PageAnswer:
     def is_refusal(self) -> bool:
         """Whether the page is unknown, or needs a login."""
         return self.status >= HTTPStatus.BAD_REQUEST and not self.is_failure
+
+    @property
+    def is_plain_not_found(self) -> bool:
+        """Whether it looks like Traefik's answer to a request for which it has no route."""
+        return self.status == HTTPStatus.NOT_FOUND and self.media_type == "text/plain"
 
     @property
     def is_throttled(self) -> bool:
@@ -60,6 +70,7 @@ class PageAnswer:
             "status": f"status {self.status}",
             "location": f"a redirection to {target}" if target else "no redirection",
             "title": f'the title "{title}"' if title else "no title",
+            "type": f"the type {self.media_type}" if self.media_type else "no type",
         }
 
     def traits(self) -> dict[str, object]:
@@ -68,6 +79,7 @@ class PageAnswer:
             "status": self.status if self.is_refusal else self.status // 100,
             "location": _without_numbers(urlsplit(self.location).path),
             "title": _without_numbers(self.title[:MAX_TITLE_LENGTH]),
+            "type": self.media_type,
         }
 
 
@@ -83,6 +95,8 @@ class PageBaseline:
         if answer.is_throttled:
             return ""
         before, again, now = self.first.traits(), self.second.traits(), answer.traits()
+        if answer.status != self.first.status:
+            del before["type"]  # 204 instead of 200 has none
         for name in before:
             may_vary = name != "status" and before[name] != again[name]
             if now[name] not in (before[name], again[name]) and not may_vary:

@@ -12,7 +12,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.workload.recorder import describe_error
-from straybit.targets.compose.callers.answers import PageBaseline
+from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.callers.ports import listening_ports
 from straybit.targets.compose.callers.proof import RequestProof
@@ -99,7 +99,12 @@ class ServiceCheck:
             change = baseline.describe_change(answer)
         else:
             change = f"status {answer.status}" if answer.is_failure else ""
+            if answer.is_refusal and self._is_from_proxy(page, answer):
+                change = f"status {answer.status}, as if it had no route for {page}"
         return f"{self.name} answers GET {page.path} with {change}" if change else ""
+
+    def _is_from_proxy(self, page: Page, answer: PageAnswer) -> bool:
+        return not answer.is_throttled and self._client.is_from_proxy(self.name, page, answer)
 
     def visit_pages(self) -> None:
         """Ask for them only to cause requests."""
@@ -115,14 +120,31 @@ class ServiceCheck:
         for page in self.settings.pages:
             with suppress(OSError):  # it must then at least answer without a failure
                 answers = [self._client.get(self.name, page) for _ in range(2)]
-                if not any(answer.is_failure or answer.is_throttled for answer in answers):
+                if any(answer.is_failure or answer.is_throttled for answer in answers):
+                    continue
+                if not any(self._is_from_proxy(page, answer) for answer in answers):
                     self._baselines[page] = PageBaseline(*answers)
+        self._name_unchecked_sites()
         answers = [baseline.first for baseline in self._baselines.values()]
         if answers and all(answer.is_refusal for answer in answers):
             self._add_gap(
                 f"its `get` has status {answers[0].status} even without a fault, which only shows "
                 "that a server is there. Name a page that works"
             )
+
+    def _name_unchecked_sites(self) -> None:
+        """Only a page with a baseline shows that a proxy reaches the service behind it."""
+        sites = (self._client.site_of(self.name, page) for page in self._baselines)
+        checked = {site.service for site in sites if site}
+        callers = self._services.description.callers
+        for site in self._client.sites:
+            is_needed = site.service in callers and not callers[site.service].optional
+            if site.proxy == service_of(self.name) and is_needed and site.service not in checked:
+                checked.add(site.service)
+                self._add_gap(
+                    f"no page of its `get` shows that it reaches {site.service}. "
+                    f"Name one of {site} that only {site.service} can answer"
+                )
 
     def _add_gap(self, reason: str) -> None:
         self.gaps[f"{self.name}: {reason}."] = None

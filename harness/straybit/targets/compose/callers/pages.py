@@ -7,15 +7,19 @@ import socket
 import ssl
 import time
 from contextlib import closing, suppress
+from functools import cached_property, partial
 from http import HTTPStatus
 
 from straybit.backends.containers.containers import service_of
-from straybit.targets.compose.callers.answers import PageAnswer
+from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import Page
+from straybit.targets.compose.description.sites import Site, find_sites, site_of
 
 GET_TIMEOUT_S = 5.0
-MAX_BODY_BYTES = 256 * 1024
+MAX_HTML_BYTES = 256 * 1024
+MAX_JSON_BYTES = 8 << 20
+"""An OpenAPI file can only be parsed as a whole."""
 
 
 class PageClient:
@@ -23,27 +27,82 @@ class PageClient:
 
     def __init__(self, services: ComposeServices) -> None:
         self._services = services
-        self._needs_tls: dict[tuple[str, int], bool] = {}
+        self._needs_tls: dict[tuple[str, int, str], bool] = {}
 
-    def get(self, container: str, page: Page) -> PageAnswer:
+    def get(self, container: str, page: Page, *, reads_json: bool = False) -> PageAnswer:
         """Return the answer, without following a redirection. Raises OSError."""
-        place = service_of(container), page.port
+        send = partial(self._send, container, page, reads_json=reads_json)
+        place = _place_of(container, page)
         if place in self._needs_tls:
-            return self._send(container, page, over_tls=self._needs_tls[place])
+            return send(over_tls=self._needs_tls[place])
         try:
-            answer = self._send(container, page, over_tls=False)
-        except OSError:
-            if secure := self._try_tls(container, page):
+            answer = send(over_tls=False)
+        except OSError as error:
+            try:
+                answer = send(over_tls=True)
+            except OSError:
+                raise error from None
+            self._needs_tls[place] = True
+            return answer
+
+        if not self._may_need_tls(container, page, answer):
+            self._needs_tls[place] = False
+            return answer
+        with suppress(OSError):
+            secure = send(over_tls=True)
+            if answer.status == HTTPStatus.BAD_REQUEST or not secure.is_plain_not_found:
+                self._needs_tls[place] = True
                 return secure
-            raise
-        if answer.status == HTTPStatus.BAD_REQUEST:  # how most servers for TLS refuse plain text
-            return self._try_tls(container, page) or answer
-        self._needs_tls[place] = False
         return answer
 
-    def speaks_tls(self, service: str, port: int) -> bool:
-        """Return whether an earlier request has needed it."""
-        return self._needs_tls.get((service, port), False)
+    def _may_need_tls(self, container: str, page: Page, plain: PageAnswer) -> bool:
+        """Most servers for TLS refuse plain text with 400. Traefik takes both on every port."""
+        if plain.status == HTTPStatus.BAD_REQUEST:
+            return True
+        if self.site_of(container, page) is None:
+            return False
+        service = service_of(container)
+        secure_port = _find_upgrade(page, plain)
+        is_same_port = self.inner_port(service, secure_port) == self.inner_port(service, page.port)
+        return is_same_port or plain.is_plain_not_found
+
+    def speaks_tls(self, service: str, page: Page) -> bool:
+        """Return whether an earlier request for that port and host has needed it."""
+        return self._needs_tls.get(_place_of(service, page), False)
+
+    # -- proxies that route by labels --------------------------------------------------------------
+
+    @cached_property
+    def sites(self) -> list[Site]:
+        """The routes between running services. Only the original has the labels."""
+        services = self._services
+        application = services.copy.original if services.copy else services.application
+        running = set(map(service_of, services.names))
+        return [one for one in find_sites(application.model) if {one.proxy, one.service} <= running]
+
+    def site_of(self, container: str, page: Page) -> Site | None:
+        """Return the route that a page takes, if the container is a proxy."""
+        return site_of(self.sites, service_of(container), page)
+
+    def is_from_proxy(self, container: str, page: Page, answer: PageAnswer) -> bool:
+        """Return whether a proxy would also give this answer without the service behind it.
+
+        That is so for a redirection to HTTPS, and for whatever it answers beside the route.
+        """
+        if (site := self.site_of(container, page)) is None:
+            return False
+        over_tls = self.speaks_tls(container, page)
+        if not over_tls and _find_upgrade(page, answer):
+            return True
+        if (beside := site.beside(page)) is None:
+            return answer.is_plain_not_found
+        try:
+            unrouted = self._send(container, beside, over_tls=over_tls)
+        except OSError:
+            return False
+        return not (unrouted.is_throttled or PageBaseline(answer, answer).describe_change(unrouted))
+
+    # -- ports and connections ---------------------------------------------------------------------
 
     def published_ports(self, service: str) -> dict[int, int]:
         """Return the number of each published port on the user's machine, by that in the container.
@@ -61,14 +120,9 @@ class PageClient:
         by_outer = {outer: inner for inner, outer in published.items()}
         return port if port in published else by_outer.get(port, port)
 
-    def _try_tls(self, container: str, page: Page) -> PageAnswer | None:
-        with suppress(OSError):
-            answer = self._send(container, page, over_tls=True)
-            self._needs_tls[service_of(container), page.port] = True
-            return answer
-        return None
-
-    def _send(self, container: str, page: Page, *, over_tls: bool) -> PageAnswer:
+    def _send(
+        self, container: str, page: Page, *, over_tls: bool, reads_json: bool = False
+    ) -> PageAnswer:
         service = service_of(container)
         port = self.inner_port(service, page.port)
         address = self._services.routes.current(container, port)
@@ -84,23 +138,40 @@ class PageClient:
             try:
                 connection.request("GET", page.path, headers={"Host": host, "Accept": "*/*"})
                 with connection.getresponse() as reply:
-                    return _read(reply)
+                    return _read(reply, reads_json=reads_json)
             except http.client.RemoteDisconnected:
                 raise OSError("the connection was closed without a reply") from None
             except http.client.HTTPException:
                 raise OSError("the reply is not HTTP") from None
 
 
-def _read(reply: http.client.HTTPResponse) -> PageAnswer:
-    is_html = "html" in reply.getheader("Content-Type", "")
+def _place_of(container: str, page: Page) -> tuple[str, int, str]:
+    return service_of(container), page.port, page.host
+
+
+def _find_upgrade(page: Page, answer: PageAnswer) -> int:
+    """Return the port, if the answer is a redirection to the same path over HTTPS; or else 0."""
+    if answer.location.startswith("https://"):
+        with suppress(ValueError):
+            target = Page.parse(answer.location)
+            return target.port if target.path == page.path else 0
+    return 0
+
+
+def _read(reply: http.client.HTTPResponse, *, reads_json: bool) -> PageAnswer:
+    media_type = reply.getheader("Content-Type", "").partition(";")[0].strip().lower()
+    limit = MAX_HTML_BYTES if "html" in media_type else 0
+    if reads_json and "json" in media_type:
+        limit = MAX_JSON_BYTES
     body = bytearray()
     deadline = time.monotonic() + GET_TIMEOUT_S  # a stream of events never ends
-    while is_html and len(body) < MAX_BODY_BYTES and time.monotonic() < deadline:
-        if not (chunk := reply.read1(MAX_BODY_BYTES)):
+    while len(body) < limit and time.monotonic() < deadline:
+        if not (chunk := reply.read1(limit)):
             break
         body += chunk
-    html = body.decode(errors="replace")
-    return PageAnswer.of_reply(reply.status, reply.getheader("Location", ""), html)
+    location = reply.getheader("Location", "")
+    text = body.decode(errors="replace")
+    return PageAnswer.of_reply(reply.status, location, text, media_type=media_type)
 
 
 def _trusting() -> ssl.SSLContext:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Mapping
+from urllib.parse import urlsplit
 
 from straybit.targets.compose.drafting.seen import SeenApplication, TriedCaller
 from straybit.targets.compose.drafting.yaml_text import comment, scalar, sequence
@@ -60,7 +61,7 @@ class CallerDraft:
     def visitor_lines(self) -> Iterator[str]:
         """Yield a comment, if the application has a way in."""
         if address := self._address:
-            curl = "curl -k" if address.startswith("https") else "curl"
+            curl = self._curl
             yield from comment(_VISITOR_PURPOSE)
             yield f"# prepare: {curl} -d name=ada {address}/signup"
             yield f"# healthy: {{visitor: '{curl} -f -b \"session=$$PREPARED\" {address}/account'}}"
@@ -68,7 +69,7 @@ class CallerDraft:
     def write_lines(self) -> Iterator[str]:
         """Yield a comment on the visitor's `write` and `read`."""
         if address := self._address:
-            curl = "curl -k" if address.startswith("https") else "curl"
+            curl = self._curl
             yield from comment(_WRITES_PURPOSE)
             yield f"# write: {curl} -d title=$$ID {address}/notes"
             yield f"# read: {curl} {address}/notes"
@@ -84,6 +85,15 @@ class CallerDraft:
             f"{name}:{one.ports[0]}" for name, one in needed.items() if one.pages and one.ports
         )
         return next(itertools.chain(published, inner), "")
+
+    @property
+    def _curl(self) -> str:
+        """The name of a proxy's site does not resolve in the copy."""
+        url = urlsplit(self._address)
+        words = ["curl", "-k"] if url.scheme == "https" else ["curl"]
+        if url.hostname not in (None, "localhost"):
+            words.append("--connect-to ::localhost:")
+        return " ".join(words)
 
     def describe_checks(self) -> Iterator[str]:
         """Yield a sentence for each service."""
@@ -105,6 +115,12 @@ class CallerDraft:
     def describe_unchecked(self) -> Iterator[str]:
         """Yield lines about the uses of stores without a check, and about how to give them one."""
         callers = self._seen.callers.items()
+        for site in (site for _, caller in callers for site in caller.unreached_sites):
+            yield (
+                f"{site.service} is not tested through {site.proxy}: init has found no page of "
+                f"{site} that only {site.service} can answer. "
+                f"Name one in the `get` of {site.proxy}."
+            )
         unchecked = {name: one for name, one in callers if one.unchecked and not one.is_optional}
         for service, caller in unchecked.items():
             stores = " and ".join(self._stores[node] for node in caller.unchecked)

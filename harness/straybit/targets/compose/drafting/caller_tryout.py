@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
@@ -12,17 +11,14 @@ from straybit.targets.compose.attach.trial_links import ComposeLinks
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.description.callers import Page
-from straybit.targets.compose.description.links import ports_of
 from straybit.targets.compose.drafting.neighbours import Neighbours
-from straybit.targets.compose.drafting.page_search import PageSearch, Visit
+from straybit.targets.compose.drafting.page_choice import PageChoice
 from straybit.targets.compose.drafting.seen import TriedCaller, TriedStore
-from straybit.targets.compose.drafting.store_use import MayWriteError, StoreUse
+from straybit.targets.compose.drafting.store_use import StoreUse
 from straybit.targets.compose.session import Say
 
 RECONNECT_S = 20.0
 """How long a restarted service may take to connect."""
-FIRST_RANDOM_PORT = 32_768
-"""Linux chooses one from here on for a server that names none."""
 
 
 class CallerTryout:
@@ -45,14 +41,13 @@ class CallerTryout:
         self._names = names
         self._say = say
         self._use = StoreUse(neighbours, names, stores, links)
-        self._writers: dict[str, str] = {}
-        """In place, the GET after which each service has got no other."""
+        self._choice = PageChoice(neighbours, self._use)
 
     def run(self) -> dict[str, TriedCaller]:
         """Try each service, and once more after a restart if attaching may have broken any."""
         self._use.record()
         tried = self._try_all()
-        names = (name for name in self._names if name not in self._writers)
+        names = (name for name in self._names if name not in self._choice.writers)
         if broken := list(filter(self._use.has_lost_store, names)):
             for name in broken:
                 self._services.restart_fragile(name)
@@ -70,16 +65,17 @@ class CallerTryout:
         for name in filter(health.has_command, names):
             self._use.try_health(name, health)
         in_order = sorted(names, key=lambda name: not self._client.published_ports(name))
-        pages = {name: self._find_pages(name) for name in in_order}
+        pages = {name: self._choice.find_pages(name) for name in in_order}
         return {
             name: TriedCaller(
                 requests=self._use.requests_of(name),
                 pages=tuple(map(str, pages[name])),
-                ports=self._lasting_ports(name),
+                ports=self._neighbours.lasting_ports(name),
                 has_healthcheck=health.has_command(name),
                 address=self._address_of(name, pages[name]),
                 unchecked=self._use.unchecked_stores(name),
-                why_unchecked=self._writers.get(name, ""),
+                why_unchecked=self._choice.why_unchecked(name),
+                unreached_sites=self._choice.unreached_sites(name, pages[name]),
             )
             for name in names
         }
@@ -88,63 +84,13 @@ class CallerTryout:
     def _client(self) -> PageClient:
         return self._neighbours.pages
 
-    def _lasting_ports(self, name: str) -> tuple[int, ...]:
-        declared = ports_of(self._services.application.model["services"][name])
-        listening = self._neighbours.ports_of(name)
-        return tuple(port for port in listening if port < FIRST_RANDOM_PORT or port in declared)
-
-    # -- pages -------------------------------------------------------------------------------------
-
     def _address_of(self, name: str, pages: Sequence[Page]) -> str:
         published = self._client.published_ports(name)
-        for port in (page.port for page in pages if page.port in published):
-            scheme = "https" if self._client.speaks_tls(name, port) else "http"
-            return f"{scheme}://localhost:{published[port]}"
+        for page in (page for page in pages if page.port in published):
+            scheme = "https" if self._client.speaks_tls(name, page) else "http"
+            host = page.host if self._client.site_of(name, page) else "localhost"
+            return f"{scheme}://{host}:{published[page.port]}"
         return ""
-
-    def _find_pages(self, name: str) -> list[Page]:
-        is_copy = self._services.copy is not None
-        if not (is_copy or self._use.can_see_writes(name)) or name in self._writers:
-            return []
-        ports = [
-            one for one in self._lasting_ports(name) if self._neighbours.speaks_http(name, one)
-        ]
-        published = self._client.published_ports(name)
-        guard = None if is_copy else partial(self._use.require_reads, name)
-        search = PageSearch(self._client, name, ports, guard)
-        chosen: list[Visit] = []
-        try:
-            for port in sorted(ports, key=lambda port: port not in published):
-                is_wanted = is_copy and (port in published or not chosen)
-                chosen += self._choose(search, port, needs_success=is_wanted, earlier=chosen)
-        except MayWriteError as error:
-            self._writers[name] = str(error)
-        return [visit.page for visit in chosen]
-
-    def _choose(
-        self, search: PageSearch, port: int, *, needs_success: bool, earlier: Collection[Visit]
-    ) -> list[Visit]:
-        """Take the front page, one with content, and those that reach a store as no other does."""
-        name = search.service
-        chosen: list[Visit] = []
-        refusals: list[Visit] = []
-        visits = search.walk(port)
-        while needs_success or self._use.has_unreached_store(name):
-            if (visit := next(visits, None)) is None:
-                break
-            if visit.page in (one.page for one in earlier):
-                needs_success &= not visit.is_success
-                continue
-            is_front = visit.page == Page(port) and not visit.answer.is_refusal
-            is_wanted = needs_success and (is_front or visit.is_success)
-            if self._use.add_causes(name, visit.periods) or is_wanted:
-                chosen.append(visit)
-                needs_success &= not visit.is_success
-            elif visit.answer.is_refusal:
-                refusals.append(visit)
-        # Behind a proxy, even "not found" shows that the service which says so is there.
-        is_way_in = port in self._client.published_ports(name) and needs_success
-        return chosen or (refusals[:1] if is_way_in and not earlier else [])
 
     # -- who is needed -----------------------------------------------------------------------------
 

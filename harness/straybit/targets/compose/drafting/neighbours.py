@@ -10,11 +10,13 @@ from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import Page
-from straybit.targets.compose.description.links import ComposeLink
+from straybit.targets.compose.description.links import UNKNOWN_PORT, ComposeLink, ports_of
 from straybit.targets.compose.network.traffic import TEST
 
 MAX_PORTS = 8
 """How many ports of a service are tried."""
+FIRST_RANDOM_PORT = 32_768
+"""Linux chooses one from here on for a server that names none."""
 
 
 class Neighbours:
@@ -24,7 +26,8 @@ class Neighbours:
         self.services = services
         self.pages = PageClient(services)
         self._attachment = attachment
-        self._guesses = set(services.application.guess_links())
+        routes = (ComposeLink(one.proxy, one.service, UNKNOWN_PORT) for one in self.pages.sites)
+        self._guesses = {*services.application.guess_links(), *routes}
         self._speaks_http: dict[tuple[str, int], bool] = {}
 
     @property
@@ -61,6 +64,12 @@ class Neighbours:
         sidecars = self._attachment.sidecars
         own = (sidecars.listening(one) for one in sidecars if one.service == service)
         return sorted(next(own, ()))[:MAX_PORTS]
+
+    def lasting_ports(self, service: str) -> tuple[int, ...]:
+        """Return the ports on which it will also listen after a restart."""
+        declared = ports_of(self.services.application.model["services"][service])
+        listening = self.ports_of(service)
+        return tuple(port for port in listening if port < FIRST_RANDOM_PORT or port in declared)
 
     def speaks_http(self, service: str, port: int) -> bool:
         """Ask for a file that any crawler asks for, and that no application acts on."""

@@ -14,6 +14,7 @@ from straybit.stores.facts import FailoverMode, KnownStore, StoreRole
 from straybit.stores.roles import RoleMatch, has_process
 from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.description.description import Description, S3Settings
+from straybit.targets.compose.description.sites import Site
 from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.evidence.original_data import OriginalData
 from straybit.targets.compose.network.traffic import TEST, link_ends
@@ -100,6 +101,8 @@ class TriedCaller:
     """The stores that it may use, and that are not in `requests`."""
     why_unchecked: str = ""
     """The reason, if there is a special one."""
+    unreached_sites: Sequence[Site] = ()
+    """For a proxy, a route to each service that has answered none of its `pages`."""
 
     @property
     def is_checked(self) -> bool:

@@ -60,7 +60,7 @@ class StoreUse:
     def _stores_of(self, name: str) -> list[str]:
         return [store for store, way in self._ways.items() if self._neighbours.may_call(name, way)]
 
-    def _behind(self, name: str) -> list[str]:
+    def behind(self, name: str) -> list[str]:
         """Return a service, and those to which it may pass a request on."""
         reached = [name]
         for one in reached:
@@ -123,9 +123,9 @@ class StoreUse:
         """Add what a check of a service has caused, and return whether that was anything new."""
         if not self._ways:
             return False
-        LIVE.pause(1.5 * SETTLE_S)
+        LIVE.pause(max(0.0, periods[-1][1] + 1.5 * SETTLE_S - LIVE.now()))
         is_new = False
-        for other in self._behind(name):
+        for other in self.behind(name):
             for store in filter(partial(self._is_unreached, other), self._ways):
                 kinds = self._kinds[other, store]
                 caused = self._common(other, store, periods, is_own=is_own) - {SUBSCRIBE} - kinds
@@ -138,18 +138,18 @@ class StoreUse:
 
     def has_unreached_store(self, name: str) -> bool:
         """Return whether a page of this service could show more than is known."""
-        pairs = ((other, store) for other in self._behind(name) for store in self._stores_of(other))
+        pairs = ((other, store) for other in self.behind(name) for store in self._stores_of(other))
         return any(self._is_unreached(*pair) for pair in pairs)
 
     def can_see_writes(self, name: str) -> bool:
         """Among the requests of a busy service, nobody can tell those of a GET."""
-        return self.has_unreached_store(name) and self._busy.isdisjoint(self._behind(name))
+        return self.has_unreached_store(name) and self._busy.isdisjoint(self.behind(name))
 
     def require_reads(self, name: str, page: Page, since: float) -> None:
         """Raise MayWriteError if the GET that has just ended has caused anything else."""
         LIVE.pause(1.5 * SETTLE_S)
         log = self._traffic.read()
-        callers = map(self._traffic.node_of, self._behind(name))
+        callers = map(self._traffic.node_of, self.behind(name))
         requests = (one for caller in callers for one in log.requests(caller, since=since))
         if any(one.kind not in ("read", ANY) or one.is_opaque for one in requests):
             raise MayWriteError(f"a GET of {page} may have changed data, so it is not repeated")
