@@ -15,21 +15,27 @@ from straybit.backends.containers.details import ContainerSummary
 from straybit.backends.containers.engine import Engine, EngineError, compose_version
 from straybit.backends.containers.guardian import ComposeCall
 from straybit.backends.containers.owner import RUN
+from straybit.backends.containers.variables import users_environment
 from straybit.inputs.advice import file_option
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.description import dollars
 from straybit.targets.compose.description.asking import FileReader
 from straybit.targets.compose.description.description import FILES_KEY, KEY
+from straybit.targets.compose.description.env_files import read_env_files
 from straybit.targets.compose.description.files import (
     default_env_files,
     default_override,
     files_read,
+    with_referenced,
 )
 from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
 from straybit.targets.compose.description.logins import find_changed_logins
 from straybit.targets.compose.description.own_file import split_files
-from straybit.targets.compose.description.secret_sources import learn_secrets
+from straybit.targets.compose.description.secret_sources import (
+    learn_secrets,
+    read_included_env_files,
+)
 from straybit.targets.compose.description.source import Source
 from straybit.targets.compose.description.unusable import why_no_services
 from straybit_faults.attach.sockets import TABLES, outgoing, parse_sockets
@@ -249,8 +255,22 @@ class Application(ContainerGroup):
         return {**model, "services": services}
 
     def model_with_profiles(self) -> Model:
-        """Return the model with the services of all profiles."""
-        return self._read_model("--profile=*")
+        """Return the model with the services of all profiles that can be read."""
+        with suppress(EngineError):  # two profiles may exclude each other, or one may lack a file
+            return self._read_model("--profile=*")
+        models = []
+        for profile in ["", *self.ask_compose("config", "--profiles").split()]:
+            with suppress(EngineError):
+                models.append(self._read_model(f"--profile={profile}"))
+        return _merge(models) if models else self._read_model("--profile=*")
+
+    def read_variables(self) -> dict[str, str]:
+        """Return the variables that compose has for the main files."""
+        return {**dict(read_env_files(self._env_files[-1])), **users_environment()}
+
+    def read_included_variables(self) -> dict[str, str]:
+        """Return the variables that compose has only for the files of `include`."""
+        return dict(read_included_env_files(with_referenced(self._files_read)))
 
     def _read_model(self, *options: str) -> Model:
         model: Model = json.loads(self.ask_compose(*options, "config", "--format", "json"))
@@ -300,6 +320,14 @@ class Application(ContainerGroup):
                 if callee != caller and labels.get(RUN) != self.run_label:
                     counts[ComposeLink(caller, callee, sock.peer_port)] += 1
         return counts
+
+
+def _merge(models: Sequence[Model]) -> Model:
+    """Return one model for the same files with different profiles."""
+    merged = dict(models[0])
+    for kind in ("services", "networks", "volumes", "configs", "secrets"):
+        merged[kind] = {name: one for model in models for name, one in model.get(kind, {}).items()}
+    return merged
 
 
 def _existing_files(paths: str) -> list[Path]:

@@ -24,6 +24,7 @@ class ApplicationCopy(Application):
     """The project in `file`, whose content is `model`.
 
     Its own `model` also has the description, and the `ports` that the original publishes.
+    Compose gets the `variables` with each command.
     """
 
     def __init__(
@@ -33,6 +34,7 @@ class ApplicationCopy(Application):
         model: Model,
         *,
         ports: Mapping[str, Sequence[Model]],
+        variables: Mapping[str, str],
         gate: str,
         find_breaches: FindBreaches,
         blocked_hosts: Callable[[], Mapping[str, Sequence[str]]],
@@ -56,6 +58,7 @@ class ApplicationCopy(Application):
         self._whole_model = {**model, **description, "services": services}
         active = {name: one for name, one in services.items() if name in original.model["services"]}
         self.model = {**self._whole_model, "services": active}
+        self._variables = variables
         self._find_breaches = find_breaches
         self._separate_ids: set[str] = set()
 
@@ -87,6 +90,11 @@ class ApplicationCopy(Application):
         """Like `file`, but its services also wait for the jobs that the original has finished."""
         self.note_volumes: Callable[[], None] = lambda: None
         """Makes sure that the anonymous volumes of its containers are removed in the end."""
+
+    def compose(self, *arguments: str, added: str = "") -> ComposeCall:
+        """See Application."""
+        call = super().compose(*arguments, added=added)
+        return msgspec.structs.replace(call, env=self._variables)
 
     def compose_whole(self, *arguments: str) -> ComposeCall:
         """Like `compose`, for `whole_file`."""

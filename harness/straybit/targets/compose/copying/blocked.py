@@ -20,20 +20,31 @@ def blocked_hosts(
     lookups: Iterable[Lookup], containers: Mapping[str, ContainerDetails], model: Model
 ) -> dict[str, list[str]]:
     """Return them by service. The name of a service is also asked for while that is down."""
-    own = {one.config.hostname for one in containers.values()}
-    own.update(one.name for one in containers.values())
-    for name, service in model["services"].items():
-        own.update(names_of(name, service))
-    own = {name.lower() for name in own} | {"localhost", ""}
+    own = _list_own_names(containers, model)
     outside = {host for one in model["services"].values() for host in extra_hosts_of(one)}
     services = {one.name: service_of(name) for name, one in containers.items()}
     hosts = defaultdict(list)
     for lookup in lookups:
-        is_own = lookup.name in own or lookup.name.partition(".")[0] in own
         is_called_outside = lookup.name in outside or lookup.name in outside_hosts(model)
-        if lookup.container in services and (is_called_outside or not is_own):
+        if lookup.container in services and (is_called_outside or lookup.name not in own):
             hosts[services[lookup.container]].append(lookup.name)
     return {service: sorted(set(names)) for service, names in sorted(hosts.items())}
+
+
+def _list_own_names(containers: Mapping[str, ContainerDetails], model: Model) -> set[str]:
+    """A resolver also tries a name with each domain in which it searches."""
+    names = {"localhost"}
+    domains = {"localdomain", *(one["name"] for one in (model.get("networks") or {}).values())}
+    for container in containers.values():
+        names.update([container.config.hostname, container.name])
+        domains.update(container.network_settings.networks)
+    for name, service in model["services"].items():
+        names.update(names_of(name, service))
+        domains.update(service.get("dns_search") or ())
+        domains.add(service.get("domainname", ""))
+        domains.add(service.get("hostname", "").partition(".")[2])
+    qualified = (f"{name}.{domain}".rstrip(".") for name in names for domain in domains)
+    return {name.lower() for name in ("", *names, *qualified)}
 
 
 def list_hosts(hosts: list[str]) -> str:

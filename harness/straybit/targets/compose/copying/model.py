@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from straybit.targets.compose.copying import keys
+from straybit.targets.compose.copying.health_checks import HealthChecks
 from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.copying.mounts import MountPlan, Source, is_in_memory
 from straybit.targets.compose.copying.ways_out import has_driver
@@ -71,6 +72,7 @@ class CopyModel:
     """The copy has the services in `facts`, of which it starts the `wanted` ones.
 
     `volumes` has the name of each new volume by its key, and `files` the path of each copied file.
+    `content_variables` has the new variable of some `secrets` and `configs`, by kind and name.
     """
 
     original: Model
@@ -81,6 +83,9 @@ class CopyModel:
     volumes: Mapping[str, str]
     files: Mapping[Source, str]
     seal: Seal
+    content_variables: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    has_start_interval: bool = True
+    """Whether the engine knows that key of a `healthcheck`."""
 
     def build(self) -> dict[str, Any]:
         """Return the content of the file."""
@@ -98,11 +103,14 @@ class CopyModel:
         }
 
     def _contents(self, kind: str) -> dict[str, Any]:
-        return {
-            name: keys.passing(content, keys.CONTENTS[kind])
-            for name, content in (self.original.get(kind) or {}).items()
-            if not has_driver(kind, content)
-        }
+        contents = {}
+        for name, content in (self.original.get(kind) or {}).items():
+            if has_driver(kind, content):
+                continue
+            contents[name] = keys.passing(content, keys.CONTENTS[kind])
+            if variable := self.content_variables.get((kind, name)):
+                contents[name]["environment"] = variable
+        return contents
 
     def _moved(self, value: Model) -> dict[str, Any]:
         subnets = self.seal.subnets
@@ -127,7 +135,7 @@ class CopyModel:
     def _service(self, name: str) -> dict[str, Any]:
         facts = self.facts[name]
         old = self.original["services"][name]
-        service = self._container(old, keys.SERVICE, facts)
+        service = self._container(old, keys.SERVICE, facts, name=name)
         service["image"] = facts.image
         service["volumes"] = self._mounts(name)
         if facts.has_image:
@@ -140,11 +148,21 @@ class CopyModel:
             service.pop("scale", None)
             replicas = len(facts.container_names)
             service["deploy"] = {**(service.get("deploy") or {}), "replicas": replicas}
+        if times := self._health_checks.of_copy(name, facts.image_config):
+            service["healthcheck"] = {**service.get("healthcheck", {}), **times}
         if hooks := old.get("pre_start"):
             service["pre_start"] = [self._hook(hook, name) for hook in hooks]
         if name in self.wanted:
             service.pop("profiles", None)
         return _depending_only_on(self.wanted if name in self.wanted else self.facts, service)
+
+    @property
+    def _health_checks(self) -> HealthChecks:
+        return HealthChecks(
+            services=self.original["services"],
+            has_start_interval=self.has_start_interval,
+            may_slow_down=True,
+        )
 
     def _hook(self, old: Model, name: str) -> dict[str, Any]:
         """What a hook does not set, compose takes from the copy of its service."""
@@ -176,8 +194,10 @@ class CopyModel:
                 mounts.append({"type": "volume", "target": _escaped(point)})
         return mounts
 
-    def _container(self, settings: Model, table: keys.Table, facts: ServiceFacts) -> dict[str, Any]:
-        """Return the part of a service or a hook that they have in common."""
+    def _container(
+        self, settings: Model, table: keys.Table, facts: ServiceFacts, *, name: str = ""
+    ) -> dict[str, Any]:
+        """Return the part that a service and a hook have in common. A hook has no `name`."""
         seal = self.seal
         old = self._moved({**settings, "environment": _environment(settings, facts)})
         service = keys.passing(old, table)
@@ -192,15 +212,24 @@ class CopyModel:
         service["logging"] = logging if is_local else {"driver": "json-file"}
         if networks := _own_networks(old):
             service.pop("network_mode", None)
-            names = [*facts.container_names, *filter(None, [old.get("container_name")])]
-            places = old.get("networks") or {}
-            service["networks"] = {key: _place(places.get(key) or {}, names) for key in networks}
+            service["networks"] = {key: self._place(key, old, facts, name) for key in networks}
             servers = filter(self._is_inside, old.get("dns") or ())
             service["dns"] = [*servers, seal.gates[networks[0]]]
             service["dns_search"] = old.get("dns_search") or ["."]
             hosts = extra_hosts_of(old).items()
             service["extra_hosts"] = [f"{one}={to}" for one, to in hosts if self._is_inside(to)]
         return service
+
+    def _place(self, key: str, service: Model, facts: ServiceFacts, name: str) -> dict[str, Any]:
+        """Keep the names that depend on the original's: of its containers, and `NAME.NETWORK`."""
+        old = (service.get("networks") or {}).get(key) or {}
+        aliases = [*(old.get("aliases") or ()), *facts.container_names]
+        aliases += filter(None, [service.get("container_name")])
+        if network := (self.original.get("networks") or {}).get(key, {}).get("name"):
+            own_names = [name] if old.get("use_service_name_alias", True) else []
+            names = filter(None, [*own_names, service.get("hostname"), *aliases])
+            aliases += [f"{one}.{network}" for one in names]
+        return keys.passing(old, keys.PLACE_IN_NETWORK) | {"aliases": list(dict.fromkeys(aliases))}
 
     def _is_inside(self, address: str) -> bool:
         """Return whether an address, which has been moved, is that of a service."""
@@ -253,12 +282,6 @@ def extra_hosts_of(service: Model) -> dict[str, str]:
         return dict(entries)
     pairs = (entry.partition("=" if "=" in entry else ":") for entry in entries)
     return {name: address for name, _, address in pairs}
-
-
-def _place(old: Model, names: Collection[str]) -> dict[str, Any]:
-    """A service may be called by the name of its container, which the original keeps."""
-    place = keys.passing(old, keys.PLACE_IN_NETWORK)
-    return place | {"aliases": list(dict.fromkeys([*(old.get("aliases") or ()), *names]))}
 
 
 def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:

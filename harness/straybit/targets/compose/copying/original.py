@@ -17,6 +17,7 @@ from straybit.chaos.gaps import Gap
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.programs import command_lines, guess_store
+from straybit.targets.compose.copying.contents import find_content_variables
 from straybit.targets.compose.copying.keys import require_known_keys
 from straybit.targets.compose.copying.measuring import measure_usage
 from straybit.targets.compose.copying.mounts import find_other_mounts
@@ -38,6 +39,7 @@ class Original:
         self.running = {name: one for name, one in self.containers.items() if one.state.running}
         self.model = self._read_model()
         require_known_keys(self.model)
+        self.content_variables = find_content_variables(application, self.model, self.containers)
 
     def _read_model(self) -> Model:
         model = self.application.model

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.covers import Covers
 from straybit.backends.containers.details import ContainerDetails
-from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.engine import EngineError, is_older
 from straybit.backends.containers.guardian import (
     Action,
     DockerCall,
@@ -29,6 +29,7 @@ from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.copying.blocked import blocked_hosts
 from straybit.targets.compose.copying.filling import Filling, PidFile
 from straybit.targets.compose.copying.gate import Gate
+from straybit.targets.compose.copying.health_checks import START_INTERVAL_API
 from straybit.targets.compose.copying.identity import Identity, generated_host_name, give_identities
 from straybit.targets.compose.copying.model import (
     CopyModel,
@@ -267,6 +268,8 @@ class CopyProject:
             volumes=self._volumes,
             files=self._files,
             seal=seal,
+            content_variables=self._original.content_variables.names,
+            has_start_interval=not is_older(self._engine.api.api_version, START_INTERVAL_API),
         )
         model = plan.build()
         self._file.write_text(json.dumps(model, indent=2))
@@ -275,6 +278,7 @@ class CopyProject:
             self._file,
             model,
             ports={name: one.get("ports") or [] for name, one in self._services.items()},
+            variables=self._original.content_variables.values,
             gate=self.gate.id,
             find_breaches=self._belongings.find_breaches,
             blocked_hosts=self.blocked_hosts,

@@ -51,8 +51,8 @@ def learn_secrets(
     `running` has the variables of containers, which may be older than those in the files.
     """
     files = with_referenced(files)
-    groups = [*env_files, *_list_included_env_files(files)]
-    in_env_files = [pair for group in groups for pair in read_env_files(group)]
+    in_env_files = [pair for group in env_files for pair in read_env_files(group)]
+    in_env_files += read_included_env_files(files)
     settings = [*map(settings_of, model["services"].values()), *running]
     of_services = [pair for one in settings for pair in one.items()]
     declared = dict(_read_declared(model, {**dict(in_env_files), **os.environ}))
@@ -84,8 +84,12 @@ def _leave_out_written(variables: Variables, files: Sequence[Path]) -> Variables
     ]
 
 
+def read_included_env_files(files: Sequence[Path]) -> Variables:
+    """Return the variables of each entry of `include`, of which the model has no trace."""
+    return [pair for group in _list_included_env_files(files) for pair in read_env_files(group)]
+
+
 def _list_included_env_files(files: Sequence[Path]) -> Iterator[list[Path]]:
-    """Yield the env files of each entry of `include`, of which the model has no trace."""
     for file in files:
         for entry in _read_includes(file):
             options = entry if isinstance(entry, dict) else {"path": entry}

@@ -1,0 +1,142 @@
+"""When the engine runs the `healthcheck` of a copy. This module does no I/O.
+
+The engine runs the first check only after one `interval`, which may be minutes. And a check in
+each second takes much of a processor, although straybit asks for itself after a fault.
+So a copy is checked often while it starts, and then seldom. Its start has as long as the original's
+before it counts as unhealthy.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from straybit.targets.compose.description.links import Model
+
+START_INTERVAL_API = "1.44"
+"""The version of the engine's API that has added `start_interval`. It came with Engine 25."""
+QUICK_S = 1.0
+"""The interval while a service starts, unless another one waits for it."""
+MAX_FIRST_S = 30.0
+"""The longest time until the first check. It is the engine's default interval."""
+CALM_S = 5.0
+"""The interval to which a shorter one grows once the service is healthy."""
+MIN_CALM_RETRIES = 3
+"""With fewer, one slow check could make a service unhealthy that is not so in the original."""
+
+_SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9}
+_PART_OF_DURATION = re.compile(r"([\d.]+)([^\d.]+)")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Schedule:
+    """The times of a `healthcheck`, with the engine's defaults."""
+
+    interval_s: float = 30.0
+    retries: int = 3
+    start_period_s: float = 0.0
+    start_interval_s: float = 5.0
+
+    @property
+    def first_s(self) -> float:
+        """The time until the first check."""
+        return self.start_interval_s if self.start_period_s else self.interval_s
+
+    @property
+    def patience_s(self) -> float:
+        """How long the checks may fail before the service is unhealthy."""
+        return self.interval_s * self.retries
+
+
+def read_schedule(service: Model, image_config: Mapping[str, Any]) -> Schedule | None:
+    """Return the schedule of a service, or None if neither it nor its image has a check."""
+    own = service.get("healthcheck") or {}
+    of_image = image_config.get("Healthcheck") or {}
+    test = own.get("test") or of_image.get("Test") or ["NONE"]
+    if own.get("disable") or test[0] == "NONE":
+        return None
+
+    def seconds(key: str, key_in_image: str) -> float:
+        return _parse_duration(own.get(key, "")) or of_image.get(key_in_image, 0) / 1e9
+
+    default = Schedule()
+    return Schedule(
+        interval_s=seconds("interval", "Interval") or default.interval_s,
+        retries=own.get("retries") or of_image.get("Retries") or default.retries,
+        start_period_s=seconds("start_period", "StartPeriod"),
+        start_interval_s=seconds("start_interval", "StartInterval") or default.start_interval_s,
+    )
+
+
+def with_early_start(old: Schedule, *, is_awaited: bool) -> Schedule:
+    """Check a service early. Failures count from the same time on as before.
+
+    A check may pass too soon, as that of PostgreSQL does during its set-up. If another service
+    waits for it, a quicker check would cause a race that the original does not have.
+    """
+    first_s = min(old.first_s, MAX_FIRST_S if is_awaited else QUICK_S)
+    start_period_s = max(old.start_period_s, old.interval_s)
+    return replace(old, start_interval_s=first_s, start_period_s=start_period_s)
+
+
+def with_calm_checks(old: Schedule) -> Schedule:
+    """Check a healthy service less often. Half of its patience moves to the start period."""
+    half_s = old.patience_s / 2
+    retries = math.ceil(half_s / CALM_S)
+    if old.interval_s >= CALM_S or retries < MIN_CALM_RETRIES:
+        return old
+    start_period_s = old.start_period_s + half_s
+    return replace(old, interval_s=CALM_S, retries=retries, start_period_s=start_period_s)
+
+
+def with_bounded_interval(old: Schedule) -> Schedule:
+    """Check a service in time on an engine that has no `start_interval`."""
+    interval_s = min(old.interval_s, MAX_FIRST_S)
+    return replace(old, interval_s=interval_s, retries=round(old.patience_s / interval_s))
+
+
+@dataclass(frozen=True, kw_only=True)
+class HealthChecks:
+    """Schedules the checks of these `services`.
+
+    They `may_slow_down` unless a service acts on their results, as a proxy does.
+    """
+
+    services: Mapping[str, Model]
+    has_start_interval: bool
+    may_slow_down: bool
+
+    def of_copy(self, name: str, image_config: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the keys to change in the `healthcheck` of a service; none if it has no check."""
+        schedule = read_schedule(self.services[name], image_config)
+        if schedule is None:
+            return {}
+        if not self.has_start_interval:
+            schedule = with_bounded_interval(schedule)
+            return {"interval": _format(schedule.interval_s), "retries": schedule.retries}
+        schedule = with_early_start(schedule, is_awaited=self._is_awaited(name))
+        if self.may_slow_down:
+            schedule = with_calm_checks(schedule)
+        return {
+            "interval": _format(schedule.interval_s),
+            "retries": schedule.retries,
+            "start_period": _format(schedule.start_period_s),
+            "start_interval": _format(schedule.start_interval_s),
+        }
+
+    def _is_awaited(self, name: str) -> bool:
+        waits = ((one.get("depends_on") or {}).get(name, {}) for one in self.services.values())
+        return any(wait.get("condition") == "service_healthy" for wait in waits)
+
+
+def _parse_duration(text: str) -> float:
+    """Read a duration as compose prints it, such as `1m30s`."""
+    parts = _PART_OF_DURATION.findall(text)
+    return sum(float(number) * _SECONDS[unit] for number, unit in parts)
+
+
+def _format(seconds: float) -> str:
+    return f"{round(seconds * 1000)}ms"
