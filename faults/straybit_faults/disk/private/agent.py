@@ -44,6 +44,9 @@ class PrivateDiskAgent:
             case protocol.CoverVolumes():
                 for disk in self._disks.values():
                     disk.cover()
+            case protocol.UncoverVolumes():
+                for folder in self._folders.values():
+                    uncover(folder)
             case protocol.Sync():
                 for disk in self._disks.values():
                     disk.sync()

@@ -65,6 +65,10 @@ class CoverVolumes(_Request, frozen=True):
     """Copy each volume to its disk, and cover it. Its containers must have stopped."""
 
 
+class UncoverVolumes(_Request, frozen=True):
+    """Undo `CoverVolumes`. The containers must have exited."""
+
+
 class Sync(_Request, frozen=True):
     """Make everything on all disks durable."""
 
@@ -126,5 +130,12 @@ class Search(_Request, frozen=True):
 
 VolumeRequest = Fill | MakeRoom | Erase | Measure | Search
 PrivateRequest = (
-    CreateDisks | CoverVolumes | Sync | ListFull | MeasureCapacity | CutPower | VolumeRequest
+    CreateDisks
+    | CoverVolumes
+    | UncoverVolumes
+    | Sync
+    | ListFull
+    | MeasureCapacity
+    | CutPower
+    | VolumeRequest
 )

@@ -60,6 +60,12 @@ def open_tunnel(image: str, *, container: str = "") -> PortTunnel:
     return PortTunnel(python, client_environment())
 
 
+def open_tunnel_in(container: str) -> PortTunnel:
+    """Start a tunnel as a process of a running container that has Python. Raises EngineError."""
+    python = ["docker", "exec", "--interactive", container, "python3"]
+    return PortTunnel(python, client_environment())
+
+
 class PortTunnel(PortRoute):
     """A tunnel whose far end runs in the interpreter that `python` starts. Thread-safe.
 

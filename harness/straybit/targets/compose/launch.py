@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
@@ -12,6 +12,7 @@ from typing import Any
 from straybit.backends import clean_up_on_error
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian
+from straybit.targets.compose.attach.hub import HubContainer
 from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
@@ -43,6 +44,8 @@ class Launched:
     was_running: bool = False
     copy_volumes: CopyVolumes | None = None
     """None for the user's own containers."""
+    hub: HubContainer | None = None
+    """The hub of the proxies, if it has been started together with the application."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,12 +83,20 @@ class Launcher:
             yield launched
 
     def _start_copy(self, starter: CopyStarter, guardian: Guardian, stack: ExitStack) -> Launched:
-        project = starter.start(self.description, guardian, on_private_disks=not self.is_draft)
+        hubs: list[HubContainer] = []
+
+        def start_hub(copy: ContainerGroup) -> None:
+            hubs.append(stack.enter_context(closing(HubContainer(self.image, copy.run_label))))
+
+        project = starter.start(
+            self.description, guardian, on_private_disks=not self.is_draft, before_start=start_hub
+        )
         stack.callback(project.close)
         if not project.application.originals:  # or else the set-up is long done
             self._await_set_up(project.application, is_new=True)
         created = ownership.CreatedVolumes(are_temporary=True)
-        return Launched(project.application, guardian, created, copy_volumes=project.own_volumes())
+        volumes = project.own_volumes()
+        return Launched(project.application, guardian, created, copy_volumes=volumes, hub=hubs[-1])
 
     def _start_own(self, application: ContainerGroup, guardian: Guardian) -> Launched:
         was_running = bool(application.summaries(*STARTED))

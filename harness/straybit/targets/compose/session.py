@@ -17,6 +17,7 @@ from straybit.chaos.errors import TargetError
 from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting import gate
 from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.attach.hub import HubContainer
 from straybit.targets.compose.attach.reconnection import SERVICES_UNDO, Reconnection, RunTest
 from straybit.targets.compose.attach.tls import TlsEnding, TlsMode
 from straybit.targets.compose.containers import ownership
@@ -182,6 +183,7 @@ def behind_proxies(
                 names_replicas,
                 launched.created,
                 launched.copy_volumes,
+                launched.hub,
             )
             with setup.attach_or_fall_back(run_test, may_recreate=may_recreate) as session:
                 yield session
@@ -227,6 +229,7 @@ class _Setup:
     names_replicas: bool
     created: ownership.CreatedVolumes
     copy_volumes: CopyVolumes | None
+    hub: HubContainer | None
 
     def _disks_of(self, services: ComposeServices) -> CopyDisks | None:
         if self.copy_volumes is None:
@@ -245,7 +248,11 @@ class _Setup:
         is_sealed = self.copy_volumes is not None
         may_damage = EVERY_HOST if is_sealed else self.description.may_damage
         attachment = Attachment(
-            self.application, self.image, may_damage, names_replicas=self.names_replicas
+            self.application,
+            self.image,
+            may_damage,
+            names_replicas=self.names_replicas,
+            hub=self.hub,
         )
         try:
             with clean_up_on_error(attachment.close):

@@ -111,7 +111,7 @@ def start_compose(
         # Tests in place change the original, so a seed would not last.
         starters = copies if copies and description.copy else own_copies
         is_on_copy = description.copy or is_only_for_disaster
-        guard = cleanup.enter_context(closing(OriginalGuard(application))) if is_on_copy else None
+        guard = starters.guard(application) if is_on_copy else None
         cleanup.enter_context(advising(guard))
         with behind_proxies(
             application,

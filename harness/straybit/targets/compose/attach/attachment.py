@@ -11,6 +11,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.engine.capture.proxy_links import OBSERVE
+from straybit.targets.compose.attach.hub import HubContainer
 from straybit.targets.compose.attach.outside import OutsideServers
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
 from straybit.targets.compose.containers.group import ContainerGroup
@@ -30,6 +31,7 @@ class Attachment:
 
     Call `start` first, and `close` in any case. `may_damage` is as in `Description`.
     With `names_replicas`, each replica has links of its own, such as `web#2:db`.
+    For `hub`, see `Sidecars`.
     """
 
     aims_at_paths = True
@@ -41,6 +43,7 @@ class Attachment:
         may_damage: Collection[str] = (),
         *,
         names_replicas: bool = False,
+        hub: HubContainer | None = None,
     ) -> None:
         self._application = application
         self._outside = OutsideServers(application, may_damage)
@@ -65,6 +68,7 @@ class Attachment:
             on_route=self._route,
             on_release=self._remember,
             names_replicas=names_replicas,
+            hub=hub,
         )
 
     @property

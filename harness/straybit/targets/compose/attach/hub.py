@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import secrets
 import subprocess
 import threading
 from collections.abc import Callable, Mapping
@@ -13,6 +14,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from straybit.backends.containers.engine import client_environment
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit_faults.attach.frames import (
     Attached,
     HubCall,
@@ -33,16 +35,51 @@ EXIT_TIMEOUT_S = 10.0
 Notice = Attached | IncomingRoute | Lost
 
 
-class HubConnection(ProxyServer):
-    """Starts the hub in the container `name`, and is a client for its proxy's API. Thread-safe.
+class HubContainer:
+    """Starts the hub in a container of this `run`, without waiting for it.
 
-    `on_notice` is called on a separate thread, and must not wait for a call.
     The hub exits when this object is closed, or when this process dies.
     """
 
-    def __init__(
-        self, image: str, name: str, labels: Mapping[str, str], on_notice: Callable[[Notice], None]
-    ) -> None:
+    def __init__(self, image: str, run: str) -> None:
+        self.name = f"straybit-proxy-{secrets.token_hex(4)}"
+        self.labels = {RUN: run, OWNER: this_owner()}
+        self.errors = TemporaryFile()  # noqa: SIM115 - closed by `close`
+        self.client = subprocess.Popen(
+            _run_command(image, self.name, self.labels),
+            env=client_environment(),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self.errors,
+            start_new_session=True,  # so that Ctrl-C does not reach it
+        )
+
+    def stop(self) -> None:
+        """Let the hub detach its sidecars, and wait until it has exited."""
+        assert self.client.stdin is not None
+        with suppress(OSError):
+            self.client.stdin.close()
+        try:
+            self.client.wait(EXIT_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            self.client.kill()
+            self.client.wait()
+
+    def close(self) -> None:
+        """Stop the hub, and release its output; safe to call twice."""
+        self.stop()
+        assert self.client.stdout is not None
+        self.client.stdout.close()
+        self.errors.close()
+
+
+class HubConnection(ProxyServer):
+    """A client for the proxy's API of a hub, whose `container` it closes. Thread-safe.
+
+    `on_notice` is called on a separate thread, and must not wait for a call.
+    """
+
+    def __init__(self, container: HubContainer, on_notice: Callable[[Notice], None]) -> None:
         super().__init__()
         self.failure = ""
         """Why no more calls are possible; empty while they are."""
@@ -50,15 +87,8 @@ class HubConnection(ProxyServer):
         self._ids = itertools.count()
         self._waiting: dict[int, SimpleQueue[HubReply]] = {}
         self._write_lock = threading.Lock()
-        self._errors = TemporaryFile()  # noqa: SIM115 - closed by `close`
-        self._client = subprocess.Popen(
-            _run_command(image, name, labels),
-            env=client_environment(),
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=self._errors,
-            start_new_session=True,  # so that Ctrl-C does not reach it
-        )
+        self._container = container
+        self._client = container.client
         self._reader = threading.Thread(target=self._read, name="straybit-hub", daemon=True)
         self._reader.start()
 
@@ -102,16 +132,9 @@ class HubConnection(ProxyServer):
     def close(self) -> None:
         """Let the hub detach its sidecars, and wait until it has exited."""
         self.fail("the proxies were removed")
-        assert self._client.stdin is not None
-        with suppress(OSError):
-            self._client.stdin.close()
-        try:
-            self._client.wait(EXIT_TIMEOUT_S)
-        except subprocess.TimeoutExpired:
-            self._client.kill()
-            self._client.wait()
+        self._container.stop()
         self._reader.join(EXIT_TIMEOUT_S)
-        self._errors.close()
+        self._container.close()
 
     def _read(self) -> None:
         assert self._client.stdout is not None
@@ -126,8 +149,8 @@ class HubConnection(ProxyServer):
 
     def _explain_exit(self) -> str:
         status = self._client.wait()
-        self._errors.seek(0)
-        output = self._errors.read().decode(errors="replace")
+        self._container.errors.seek(0)
+        output = self._container.errors.read().decode(errors="replace")
         if "No module named" in output:
             return "the proxy's image is from an older version of straybit"
         lines = [line for line in output.splitlines() if line.strip() and "--help" not in line]

@@ -20,9 +20,9 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import EngineError
-from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.containers.owner import RUN
 from straybit.targets.compose.attach.addresses import AddressBook
-from straybit.targets.compose.attach.hub import HubConnection, Notice
+from straybit.targets.compose.attach.hub import HubConnection, HubContainer, Notice
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.errors import CannotAttachError
@@ -71,6 +71,7 @@ class Sidecars:
     `on_route` is called on a separate thread for each route whose link the hub does not know.
     `on_release` is called with each sidecar whose container has exited, while it still answers.
     With `names_replicas`, each replica is a node. Otherwise a node is a whole service.
+    Pass a `hub` that was started earlier, or else it is started now.
     """
 
     def __init__(
@@ -81,6 +82,7 @@ class Sidecars:
         on_route: Callable[[Sidecar, IncomingRoute], None],
         on_release: Callable[[Sidecar], None],
         names_replicas: bool = False,
+        hub: HubContainer | None = None,
     ) -> None:
         containers = application.by_name() if names_replicas else {}
         self._nodes = {
@@ -91,8 +93,9 @@ class Sidecars:
         self._image = image
         self._on_route = on_route
         self._on_release = on_release
-        self._labels = {RUN: application.run_label, OWNER: this_owner()}
-        self._hub_name = f"straybit-proxy-{secrets.token_hex(4)}"
+        hub = hub or HubContainer(image, application.run_label)
+        self._labels = hub.labels
+        self._hub_name = hub.name
         self.lock = threading.RLock()
         """While it is held, no other thread adds or removes a sidecar."""
         self.followers: list[SidecarFollower] = []
@@ -103,7 +106,7 @@ class Sidecars:
         self._threads: list[threading.Thread] = []
         self.addresses: set[str] = set()
         """All addresses that the application's containers have had."""
-        self.hub = HubConnection(image, self._hub_name, self._labels, self._handle_notice)
+        self.hub = HubConnection(hub, self._handle_notice)
 
     def __iter__(self) -> Iterator[Sidecar]:
         return iter(list(self._sidecars.values()))

@@ -24,7 +24,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.forwarder import PortForwarder
 from straybit.backends.containers.reach import has_bridge_here
 from straybit.backends.containers.route import HOST
-from straybit.backends.containers.tunnel import PortTunnel, open_tunnel
+from straybit.backends.containers.tunnel import PortTunnel, open_tunnel, open_tunnel_in
 from straybit.target import Address
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 
@@ -146,6 +146,9 @@ class NodeRoutes:
             if tunnel is not None:
                 del self._tunnels[name]
                 tunnel.close()
-            tunnel = open_tunnel(self._image(), container=container_id)
+            if name == _GATE:
+                tunnel = open_tunnel_in(container_id)
+            else:
+                tunnel = open_tunnel(self._image(), container=container_id)
             self._tunnels[name] = started_at, tunnel
             return tunnel

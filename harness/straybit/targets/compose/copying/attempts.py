@@ -13,6 +13,7 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.guardian import Guardian
 from straybit.chaos.errors import TargetError
 from straybit.chaos.gaps import ALL_DATA, Gap, name_service_gap
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.copying.blocked import (
     MAX_NAMED,
     describe_outside_addresses,
@@ -66,9 +67,17 @@ class CopyStarter:
             self.say(line)
 
     def start(
-        self, description: Description, guardian: Guardian, *, on_private_disks: bool
+        self,
+        description: Description,
+        guardian: Guardian,
+        *,
+        on_private_disks: bool,
+        before_start: Callable[[ApplicationCopy], None],
     ) -> CopyProject:
-        """Return a copy that runs. The caller must close it."""
+        """Return a copy that runs. The caller must close it.
+
+        `before_start` is called for each attempt. It can begin work while the copy gets healthy.
+        """
         refuse_calls_to_original(self._original.application, description.may_call)
         if description.may_call != self._may_call:  # a service may fail only without those hosts
             self._begin(may_call=description.may_call)
@@ -81,6 +90,7 @@ class CopyStarter:
                     project.cover_volumes()
                 if isinstance(project.private_disks, PrivateDisks):
                     self._say_once(PRIVILEGES)
+                before_start(project.application)
                 if self._try(project, description):
                     project.application.describe_limits = partial(self._describe_limits, project)
                     project.application.gaps = list(self._find_gaps(project))

@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 import secrets
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import closing, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.covers import Covers
 from straybit.backends.containers.details import ContainerDetails
@@ -335,20 +336,28 @@ class CopyProject:
 
     def close(self) -> None:
         """Remove the containers now, so that nothing has to stop them gently; or keep them."""
+        closings = [self.gate.close]
         if isinstance(self.private_disks, PrivateDisks):
-            self.private_disks.agent.close()
-        with closing(self.gate), suppress(EngineError):
-            if not self._file.exists():
-                return
+            closings.append(self.private_disks.agent.close)
+        try:
+            if self._file.exists():
+                self._remove_or_keep()
+        finally:
+            LIVE.together(closings)
+
+    def _remove_or_keep(self) -> None:
+        with suppress(EngineError):
             self.blocked_hosts()
         if self.application.is_kept:
             self._guardian.do(FolderRemoval(str(self._file.parent)))
             self._guardian.abandon()
             return
-        with suppress(EngineError):  # the guardian reports an engine that is gone
+        with suppress(EngineError, VolumeRefusedError):  # the guardian tries again, and reports
             self._note_anonymous_volumes()
             if ids := [summary.id for summary in self.application.members()]:
-                self._guardian.do(DockerCall(("rm", "--force", *ids), may_fail=True))
+                self._guardian.do(DockerCall(("rm", "--force", *ids)))
+            if isinstance(self.private_disks, PrivateDisks):
+                self.private_disks.uncover()
 
     def remove(self) -> None:
         """Remove all of it now."""

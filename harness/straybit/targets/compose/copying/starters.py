@@ -15,6 +15,7 @@ from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.programs import await_first_start
 from straybit.targets.compose.copying.attempts import CopyStarter
+from straybit.targets.compose.copying.guard.guard import OriginalGuard
 from straybit.targets.compose.copying.handover import Handover, SeedKeeper
 from straybit.targets.compose.copying.measuring import measure_footprint
 from straybit.targets.compose.copying.original import Original
@@ -35,7 +36,17 @@ class CopyStarters:
 
     def __init__(self) -> None:
         self._starters: dict[str, CopyStarter] = {}
+        self._guards: dict[str, OriginalGuard] = {}
         self._cleanup = ExitStack()
+
+    def guard(self, application: Application) -> OriginalGuard:
+        """Return the guard of an application, which all its copies share. Raises EngineError."""
+        key = _key_of(application)
+        if key not in self._guards:
+            engine = self._cleanup.enter_context(closing(find_engine()))
+            guard = OriginalGuard(application.on_engine(engine))
+            self._guards[key] = self._cleanup.enter_context(closing(guard))
+        return self._guards[key]
 
     def get(
         self, application: Application, description: Description, say: Callable[[str], None]
@@ -82,6 +93,7 @@ class CopyStarters:
     def close(self) -> None:
         """Remove all seeds."""
         self._starters.clear()
+        self._guards.clear()
         self._cleanup.close()
 
 

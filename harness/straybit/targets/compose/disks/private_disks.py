@@ -54,8 +54,8 @@ class PrivateDisks:
         """A container with these is removed with the disks."""
         self._links: dict[str, str] = {}
         self.covers = covers
-        self.may_cover = False
-        """Whether `cover` has begun."""
+        self._has_record = False
+        """Whether the volume exists whose label says that the others are covered."""
         guardian.set_undo(_UNDO_KEY, [Removal(self._run)])
         try:
             self._create()
@@ -85,7 +85,7 @@ class PrivateDisks:
         """Copy the volumes, and take their place. Their containers must have stopped."""
         record = msgspec.json.encode(self.covers).decode()
         self._create_volume(self._run, f"--label={COVERS}={record}")
-        self.may_cover = True
+        self._has_record = True
         capacity = self.agent.ask(protocol.MeasureCapacity(), int)
         self.agent.do(protocol.CoverVolumes(), size=capacity)
 
@@ -97,13 +97,16 @@ class PrivateDisks:
         self._hold()
         return results
 
-    def remove(self) -> None:
-        """Uncover the volumes, and free the disks. The caller stops and starts their containers."""
-        self.agent.close()
-        if self.may_cover:
-            arguments = self.covers.agent_arguments(self._engine)
-            self._call(["run"], ["--rm", *arguments, protocol.UNCOVER])
+    def uncover(self) -> None:
+        """Undo `cover` once the containers have exited. The guardian would need a new agent."""
+        if self._has_record:
+            self.agent.do(protocol.UncoverVolumes())
             self.guardian.do(DockerCall(("volume", "rm", self._run)))
+            self._has_record = False
+
+    def remove(self) -> None:
+        """Uncover the volumes, and free the disks."""
+        self.agent.close()
         self.guardian.do(Removal(self._run))
 
     def _hold(self) -> None:
