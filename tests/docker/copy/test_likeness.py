@@ -39,7 +39,7 @@ def test_it_has_the_service_of_a_profile_and_the_secrets_from_variables(project,
     }
     secrets = {"token": {"environment": "TOKEN"}}
     project.write(services, include=["shop/compose.yaml"], secrets=secrets, **COPY)
-    project.run("TOKEN=birch-7Qx2 docker compose --profile=cpu up --detach")
+    project.run("env TOKEN=birch-7Qx2 docker compose --profile=cpu up --detach")
 
     with copy_of() as host:
         copy = host.services.copy
