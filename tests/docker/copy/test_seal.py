@@ -68,7 +68,7 @@ def test_it_has_no_port_and_no_label_and_its_host_no_address(project, copy_of):
     )
     with copy_of():
         (container,) = json.loads(docker("inspect", project.run("docker compose ps -q").strip()))
-        assert "traefik.enable" not in container["Config"]["Labels"]
+        assert container["Config"]["Labels"]["traefik.enable"] == "false"
         assert not container["HostConfig"]["PortBindings"]
         (network,) = container["NetworkSettings"]["Networks"].values()
         assert "inet " not in project.run(f"ip address show br-{network['NetworkID'][:12]}")

@@ -38,6 +38,7 @@ class ApplicationCopy(Application):
         gate: str,
         find_breaches: FindBreaches,
         blocked_hosts: Callable[[], Mapping[str, Sequence[str]]],
+        find_view_gaps: Callable[[], Sequence[Gap]],
     ) -> None:
         vars(self).update(vars(original))  # its folder, its description and its engine
         self.original = original
@@ -66,6 +67,8 @@ class ApplicationCopy(Application):
         """The id of a container in all its networks."""
         self.blocked_hosts = blocked_hosts
         """Returns the outside hosts that each service has called in vain so far."""
+        self.find_view_gaps = find_view_gaps
+        """Returns a gap for each service that has needed more of the engine than its view."""
         self.start_s = 0.0
         """How long its containers took to run, and to pass their `healthcheck`."""
         self.has_data = False

@@ -195,6 +195,7 @@ SERVICE: Table = {
     "external_links": DROPPED,
     "ports": DROPPED,
     "provider": WAY_OUT,
+    "use_api_socket": REWRITTEN,  # it gets a view, and no login for a registry
 }
 
 _NETWORK: Table = {

@@ -15,6 +15,7 @@ from straybit.targets.compose.copying import keys
 from straybit.targets.compose.copying.health_checks import HealthChecks
 from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.copying.mounts import MountPlan, Source, is_in_memory
+from straybit.targets.compose.copying.view.sockets import view_mounts
 from straybit.targets.compose.copying.ways_out import has_driver
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.volumes import point_around
@@ -23,6 +24,8 @@ from straybit_faults.disk.traces import move_addresses
 BRIDGE = "straybit-bridge"
 """The key of the network that stands in for the engine's default one."""
 
+_OPT_OUT_LABELS = {"traefik.enable": "false"}
+"""By default, Traefik also routes to a container without labels."""
 _LOCAL_LOGS = ("json-file", "local", "none")
 _SECURITY_OPTIONS = (
     "apparmor",
@@ -47,6 +50,8 @@ class ServiceFacts:
     defaults: Mapping[str, str] = field(default_factory=dict)
     """The variables that keep it from calling its makers."""
     added_volumes: Collection[str] = ()
+    view_socket: str = ""
+    """The path of the socket that it gets in place of the engine's."""
 
     @property
     def has_image(self) -> bool:
@@ -168,7 +173,7 @@ class CopyModel:
         """What a hook does not set, compose takes from the copy of its service."""
         facts = replace(self.facts[name], container_names=())
         hook = self._container(old, keys.CONTAINER_HOOK, facts)
-        hook["volumes"] = self.plan.mounts_of(old, self.files)
+        hook["volumes"] = self.plan.mounts_of(old, self.files) + view_mounts(old, facts.view_socket)
         is_same_image = old.get("image") in (None, self.original["services"][name].get("image"))
         hook["image"] = facts.image if is_same_image else old["image"]
         hook["pull_policy"] = "never" if is_same_image and facts.has_image else "missing"
@@ -186,7 +191,8 @@ class CopyModel:
 
     def _mounts(self, name: str) -> list[dict[str, Any]]:
         facts = self.facts[name]
-        mounts = self.plan.mounts_of(self.original["services"][name], self.files)
+        old = self.original["services"][name]
+        mounts = self.plan.mounts_of(old, self.files) + view_mounts(old, facts.view_socket)
         of_image = facts.image_config.get("Volumes") or ()
         points = [*(mount["target"] for mount in mounts), *of_image]
         for point in facts.added_volumes:
@@ -206,7 +212,8 @@ class CopyModel:
         service["security_opt"] = [one for one in options if one.startswith(_SECURITY_OPTIONS)]
         # A balancer or an updater of the user's would adopt a container with its labels.
         of_image = dict.fromkeys(facts.image_config.get("Labels") or (), "")
-        service["labels"] = of_image | {key: _escaped(one) for key, one in seal.labels.items()}
+        of_seal = {key: _escaped(one) for key, one in seal.labels.items()}
+        service["labels"] = of_image | _OPT_OUT_LABELS | of_seal
         logging = old.get("logging") or {}
         is_local = logging.get("driver") in _LOCAL_LOGS  # another driver may send it elsewhere
         service["logging"] = logging if is_local else {"driver": "json-file"}

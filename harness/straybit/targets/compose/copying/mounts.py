@@ -10,6 +10,7 @@ import os
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import filterfalse
 from pathlib import PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
@@ -18,6 +19,7 @@ from straybit.backends.containers.details import ContainerDetails, Mount
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.copying.hooks import with_hooks
+from straybit.targets.compose.copying.view.sockets import mounts_engine, socket_points
 from straybit.targets.compose.copying.ways_out import find_users_of_drivers
 from straybit.targets.compose.description.links import Model
 from straybit_faults.disk.copy_protocol import SourceFacts
@@ -82,7 +84,7 @@ def list_uses(model: Model, containers: Mapping[str, ContainerDetails]) -> list[
     for name, service in model["services"].items():
         for settings in with_hooks(service):
             for mount in settings.get("volumes") or ():
-                if source := _source_of(mount, model):
+                if not mounts_engine(mount) and (source := _source_of(mount, model)):
                     uses.append(_use_of(name, mount, source))
     declared = {use.source for use in uses}
     for name, container in containers.items():
@@ -108,6 +110,8 @@ def find_other_mounts(service: Model, model: Model, container: ContainerDetails)
     for mount in () if service.get("volumes_from") else container.mounts:
         is_lasting = mount.type == "bind" or not ANONYMOUS_NAME.fullmatch(mount.name)
         if not (mount.is_writable and mount.type in ("bind", "volume") and is_lasting):
+            continue
+        if mount.destination in socket_points(service):
             continue
         entry = declared.get(mount.destination.rstrip("/"), {})
         if entry.get("type") == "bind":  # Docker Desktop gives the path a prefix
@@ -248,10 +252,13 @@ class MountPlan:
         ]
 
     def mounts_of(self, settings: Model, files: Mapping[Source, str]) -> list[dict[str, Any]]:
-        """Return the `volumes` of a service or a hook. `files` has the path of each copied file."""
+        """Return the `volumes` of a service or a hook, without the engine's socket.
+
+        `files` has the path of each copied file.
+        """
         mounts = {}
         inner: dict[str, dict[str, Any]] = {}
-        for declared in settings.get("volumes") or ():
+        for declared in filterfalse(mounts_engine, settings.get("volumes") or ()):
             mount = keys.passing(declared, keys.MOUNT)
             source = _source_of(mount, self._model)
             if source is None or self._stores_nothing(source):

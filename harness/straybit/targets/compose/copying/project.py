@@ -43,6 +43,8 @@ from straybit.targets.compose.copying.model import (
 from straybit.targets.compose.copying.mounts import Source, is_in_memory
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.separation import Belongings
+from straybit.targets.compose.copying.view.engine_view import EngineView
+from straybit.targets.compose.copying.view.sockets import uses_engine
 from straybit.targets.compose.copying.visitor_setup import list_files, list_forwards
 from straybit.targets.compose.description.description import (
     KEY,
@@ -111,6 +113,15 @@ class CopyProject:
         )
         self.wanted = [name for name in wanted if name in self._services]
         self.gate = Gate(self._engine, guardian, image=seed.image, labels=self._labels)
+        self.view = EngineView(
+            original,
+            guardian,
+            project=self._project,
+            readers=[name for name, service in self._services.items() if uses_engine(service)],
+            image=seed.image,
+            labels=self._labels,
+        )
+        self._view_sockets: dict[str, str] = {}
         self._volumes: dict[str, str] = {}
         self._files: dict[Source, str] = {}
         self._anonymous: set[str] = set()
@@ -124,6 +135,7 @@ class CopyProject:
         """Create all of it, and start nothing."""
         earlier_volumes = set(list_volumes(self._engine))
         seal = self._seal()
+        self._view_sockets = self.view.open(seal.networks)
         self._create_volumes()
         filling = Filling(
             seed=self._seed,
@@ -136,10 +148,11 @@ class CopyProject:
         filling.fill_volumes(self._volumes)
         self._belongings = Belongings(
             volumes=self._volumes.values(),
-            paths=self._files.values(),
+            paths=[*self._files.values(), *self._view_sockets.values()],
             special_points=self._special_points(),
             earlier_volumes=earlier_volumes,
             networks=seal.networks.values(),
+            engine_host=self._engine.host,
         )
         self._write_file(seal)
         self._guardian.set_undo(_UNDO_KEY, self._removal())
@@ -283,6 +296,7 @@ class CopyProject:
             gate=self.gate.id,
             find_breaches=self._belongings.find_breaches,
             blocked_hosts=self.blocked_hosts,
+            find_view_gaps=self.view.find_gaps,
         )
         with_jobs = self._original.with_jobs(self.wanted, among=self._services)
         self.application.with_jobs = with_jobs
@@ -305,6 +319,7 @@ class CopyProject:
             environment=replicas[0].config.environment if replicas else {},
             defaults=store.offline if store else {},
             added_volumes=self._description.add_volumes.get(service, ()),
+            view_socket=self._view_sockets.get(service, ""),
         )
 
     def own_volumes(self) -> CopyVolumes:
@@ -336,7 +351,7 @@ class CopyProject:
 
     def close(self) -> None:
         """Remove the containers now, so that nothing has to stop them gently; or keep them."""
-        closings = [self.gate.close]
+        closings = [self.gate.close, self.view.close]
         if isinstance(self.private_disks, PrivateDisks):
             closings.append(self.private_disks.agent.close)
         try:

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
+from pathlib import PurePosixPath
 from typing import Any
 
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.targets.compose.copying.view.sockets import USUAL_SOCKET, is_engine_socket
 from straybit.targets.compose.copying.ways_out import dangerous_capabilities
 
 _NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
@@ -17,9 +19,9 @@ _NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
 
 @dataclass(frozen=True, kw_only=True)
 class Belongings:
-    """The names of the copy's own `volumes` and `networks`, and the paths that it may write to.
+    """The names of the copy's own `volumes` and `networks`, and the `paths` of its own files.
 
-    `earlier_volumes` existed before it.
+    `earlier_volumes` existed before it. `engine_host` is the engine's address, as in DOCKER_HOST.
     """
 
     volumes: Collection[str]
@@ -28,11 +30,14 @@ class Belongings:
     """Where something is mounted that stores nothing, such as /dev/null."""
     earlier_volumes: Collection[str]
     networks: Collection[str]
+    engine_host: str = ""
 
     def find_breaches(self, container: Mapping[str, Any], ids: Collection[str]) -> Iterator[str]:
         """Yield a clause for each. `ids` are those of the copy's containers."""
         for mount in container["Mounts"]:
-            if mount["RW"] and not self._is_own(mount):
+            if self._leads_to_engine(mount):
+                yield f"it reaches the engine through {mount['Source']}"
+            elif mount["RW"] and not self._is_own(mount):
                 yield f"it can write to {mount.get('Name') or mount['Source']}"
         for network in container["NetworkSettings"]["Networks"] or ():
             if network not in (*self.networks, "none"):
@@ -47,6 +52,14 @@ class Belongings:
         is_privileged = config.get("Privileged") or config.get("Devices")
         if is_privileged or dangerous_capabilities(config.get("CapAdd") or ()):
             yield "it has privileges on the host"
+
+    def _leads_to_engine(self, mount: Mapping[str, Any]) -> bool:
+        """A socket also takes requests in a read-only mount, and in one of its folder."""
+        if mount["Type"] != "bind" or mount["Source"] in self.paths:
+            return False
+        sockets = (USUAL_SOCKET, "/run/docker.sock", self.engine_host.removeprefix("unix://"))
+        has_socket = any(PurePosixPath(one).is_relative_to(mount["Source"]) for one in sockets)
+        return has_socket or is_engine_socket(mount["Source"], mount["Destination"])
 
     def _is_own(self, mount: Mapping[str, Any]) -> bool:
         if mount["Type"] == "tmpfs":

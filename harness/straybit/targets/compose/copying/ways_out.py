@@ -7,6 +7,7 @@ from itertools import product
 
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.copying.hooks import with_hooks
+from straybit.targets.compose.copying.view.sockets import is_manager, is_socket_proxy
 from straybit.targets.compose.description.links import Model
 
 _NAMESPACES = ("network_mode", "pid", "ipc")
@@ -24,6 +25,10 @@ _CAPABILITIES = {
 
 def find_ways_out(service: Model) -> Iterator[str]:
     """Yield each such setting as a clause, such as "it has `devices`". This ignores paths."""
+    if is_manager(service):
+        yield "it changes containers through the engine's socket"
+    if is_socket_proxy(service):
+        service = {**service, "privileged": False}
     for setting in keys.list_settings(service, keys.SERVICE):
         if setting.value and setting.treatment is keys.WAY_OUT:
             yield f"it has `{setting.path}`"

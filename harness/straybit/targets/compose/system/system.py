@@ -305,7 +305,8 @@ class ComposeSystem(InstrumentedSystem):
 
     def find_gaps(self) -> Sequence[Gap]:
         """See InstrumentedSystem."""
-        return self.backend.gaps
+        copy = self._services.copy
+        return [*self.backend.gaps, *(copy.find_view_gaps() if copy else ())]
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem. Any service that talks to others may verify a checksum."""

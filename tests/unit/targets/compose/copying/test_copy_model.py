@@ -119,7 +119,7 @@ def test_what_only_a_left_out_service_mounts_is_not_read():
 @pytest.mark.parametrize(
     ("source", "facts", "leads_out"),
     [
-        ("/var/run/docker.sock", SourceFacts(kind="special"), True),
+        ("/run/dbus/system_bus_socket", SourceFacts(kind="special"), True),
         ("/var/run", WITH_SOCKET, True),
         ("/dev/null", SourceFacts(kind="special", is_harmless=True), False),
         ("/shop/tmp", WITH_SOCKET, False),
@@ -151,6 +151,7 @@ def test_a_service_keeps_its_names_and_loses_what_leads_outside():
         "image": "id",
         "pull_policy": "never",
         "deploy": {"replicas": 1},
+        "labels": {"traefik.enable": "false"},
         "logging": {"driver": "json-file"},
         "networks": {"default": {"aliases": ["old-web", "front"]}},
         "dns": ["10.9.0.1"],
@@ -166,7 +167,7 @@ def test_a_service_keeps_its_names_and_loses_what_leads_outside():
         {"volumes_from": ["container:other:ro"]},
         {"privileged": True},
         {"post_start": [{"command": "true", "privileged": True}]},
-        {"use_api_socket": True},
+        {"pre_start": [{"use_api_socket": True}]},
         {"cap_add": ["cap_sys_admin"]},
     ],
 )

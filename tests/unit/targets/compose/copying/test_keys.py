@@ -112,7 +112,8 @@ def test_a_hook_gets_the_mounts_and_networks_of_the_copy():
     assert names == ["copy_straybit-mount-0", "copy_old"]
     assert [mount["source"] for mount in copied["volumes"]] == names  # compose may take the key
     assert model["networks"]["admin"]["name"] == "new-admin"
-    assert (copied["labels"], copied["dns"]) == ({"run": "copy"}, ["10.9.0.1"])
+    labels = {"run": "copy", "traefik.enable": "false"}
+    assert (copied["labels"], copied["dns"]) == (labels, ["10.9.0.1"])
 
 
 @pytest.mark.parametrize(

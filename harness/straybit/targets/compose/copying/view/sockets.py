@@ -1,0 +1,57 @@
+"""The mounts of the engine's socket, which a copy replaces. This module does no I/O."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from straybit.targets.compose.copying.hooks import with_hooks
+from straybit.targets.compose.description.links import Model
+
+USUAL_SOCKET = "/var/run/docker.sock"
+"""Also where `use_api_socket` mounts it."""
+
+_SOCKET_NAME = re.compile(r"(^|/)(docker|podman)(\.raw)?\.sock(\.raw)?$")
+_MANAGERS = re.compile(r"(^|/)(watchtower|autoheal|portainer(-[ce]e)?)([:@]|$)")
+"""Their first change of a container may come hours after their start, when no test sees it."""
+_SOCKET_PROXIES = re.compile(r"socket-proxy([:@]|$)")
+
+
+def is_engine_socket(source: str, target: str) -> bool:
+    """Return whether a path that is mounted at `target` is named like an engine's socket."""
+    stands_for_it = source.endswith(".sock") and _SOCKET_NAME.search(target)
+    return bool(_SOCKET_NAME.search(source) or stands_for_it)
+
+
+def mounts_engine(mount: Model) -> bool:
+    """Return whether an entry of `volumes` is the engine's socket."""
+    return mount["type"] == "bind" and is_engine_socket(mount["source"], mount["target"])
+
+
+def socket_points(settings: Model) -> list[str]:
+    """Return each path at which a service or a hook has the engine's socket."""
+    points = [one["target"] for one in settings.get("volumes") or () if mounts_engine(one)]
+    if settings.get("use_api_socket") and USUAL_SOCKET not in points:
+        points.append(USUAL_SOCKET)
+    return points
+
+
+def uses_engine(service: Model) -> bool:
+    """Return whether a service or one of its hooks has the engine's socket."""
+    return any(map(socket_points, with_hooks(service)))
+
+
+def is_manager(service: Model) -> bool:
+    """Return whether a service is known to exist for changing containers."""
+    return uses_engine(service) and bool(_MANAGERS.search(service.get("image", "")))
+
+
+def is_socket_proxy(service: Model) -> bool:
+    """Return whether a service offers the socket to others. It needs no privileges for a view."""
+    return uses_engine(service) and bool(_SOCKET_PROXIES.search(service.get("image", "")))
+
+
+def view_mounts(settings: Model, view_socket: str) -> list[dict[str, Any]]:
+    """Return the mounts that put a view's socket wherever the original has the engine's."""
+    mount = {"type": "bind", "source": view_socket, "read_only": True}
+    return [{**mount, "target": point} for point in socket_points(settings)]
