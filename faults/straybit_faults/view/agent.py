@@ -154,20 +154,21 @@ class _Handler(BaseHTTPRequestHandler):
             content_type, body = "text/plain", answer.body.encode()
         else:
             content_type, body = "application/json", json.dumps(answer.body).encode()
-        self._begin(answer.status, {"Content-Type": content_type, "Content-Length": str(len(body))})
+        framing = {"Content-Length": str(len(body)), "Connection": "close"}
+        self._begin(answer.status, {"Content-Type": content_type, **framing})
         if self.command != "HEAD":
             self.wfile.write(body)
 
     def _begin(self, status: HTTPStatus, headers: dict[str, str]) -> None:
         api_version = self.server.view.scene.version["ApiVersion"]
-        common = {"Api-Version": api_version, "Ostype": "linux", "Connection": "close"}
+        common = {"Api-Version": api_version, "Ostype": "linux"}
         self.send_response(status)
         for name, value in (common | headers).items():
             self.send_header(name, value)
         self.end_headers()
 
     def _stream_events(self, is_wanted: Callable[[Json], bool]) -> None:
-        """Docker's SDK for Python only reads a stream that has chunks."""
+        """Docker's SDK for Python needs chunks, and go-dockerclient rejects `Connection: close`."""
         view = self.server.view
         last = view.count_old_events()
         is_chunked = self.request_version == "HTTP/1.1"

@@ -12,4 +12,5 @@ in a container, that holds from the first moment, and after straybit's death. st
 through the `gate`, a container in all these networks.
 `separation` checks each container before it starts, whatever the other modules have planned.
 `keys` lists what a copy takes from the compose file, and `guard` keeps tests from the original.
+A service that reads the engine gets a `view` of its copy instead.
 """

@@ -1,0 +1,25 @@
+"""Which services to leave out after the view has refused them. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from straybit.targets.compose.copying.view.sockets import is_socket_proxy
+from straybit.targets.compose.description.links import Model, find_links
+
+
+def choose_left_out(
+    refusals: Mapping[str, str], model: Model, *, needed: Collection[str], failed: Collection[str]
+) -> dict[str, str]:
+    """Return those of the `refusals` whose services the next copy should lack.
+
+    A service that still runs stays if it has callers, publishes a port or is a socket proxy.
+    Without it, other services would fail through no fault of theirs.
+    """
+    called = {link.callee for link in find_links(model)}
+    services = model["services"].items()
+    serving = {
+        name for name, service in services if service.get("ports") or is_socket_proxy(service)
+    }
+    kept = (called | serving).difference(failed).union(needed)
+    return {name: reason for name, reason in refusals.items() if name not in kept}
