@@ -25,6 +25,7 @@ from straybit.targets.compose.copying.guard.ports import refuse_calls_to_origina
 from straybit.targets.compose.copying.project import Concessions, CopyProject
 from straybit.targets.compose.copying.seed import Seed
 from straybit.targets.compose.copying.settling import Settling
+from straybit.targets.compose.copying.view.refused import choose_left_out
 from straybit.targets.compose.copying.ways_out import with_borrowers
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.disks.private_disks import PrivateDisks
@@ -119,6 +120,15 @@ class CopyStarter:
         )
         began = LIVE.now()
         failed = settling.start()
+        refused = choose_left_out(
+            project.view.explain_refusals(),
+            self._original.model,
+            needed={*description.described_services, *self._original.stores},
+            failed=set(map(service_of, failed)),
+        )
+        if refused and self.may_concede:
+            self._concessions = self._without(refused, self._concessions)
+            return False
         if not (failed or settling.error):
             project.application.start_s = LIVE.now() - began
             return True
@@ -227,7 +237,7 @@ class CopyStarter:
         ]
 
     def _describe_limits(self, project: CopyProject) -> list[str]:
-        gaps = (gap.sentence for gap in self._find_gaps(project))
+        gaps = (gap.sentence for gap in [*self._find_gaps(project), *project.view.find_gaps()])
         lines = list(dict.fromkeys([*self._describe_risks(), *gaps]))
         lines += _describe_blocked(project.blocked_hosts())
         subnets = self._original.subnets.values()

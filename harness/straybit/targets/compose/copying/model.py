@@ -166,7 +166,7 @@ class CopyModel:
         return HealthChecks(
             services=self.original["services"],
             has_start_interval=self.has_start_interval,
-            may_slow_down=True,
+            may_slow_down=not any(one.view_socket for one in self.facts.values()),
         )
 
     def _hook(self, old: Model, name: str) -> dict[str, Any]:

@@ -30,9 +30,18 @@ from straybit_faults.disk.drill_protocol import DrillRequest
 from straybit_faults.disk.private.protocol import PrivateRequest
 from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES, DiskReply, DiskRequest
 from straybit_faults.gate.protocol import GateRequest
+from straybit_faults.view.protocol import ViewRequest
 
 T = TypeVar("T")
-_Request = DiskRequest | PrivateRequest | CopyRequest | DrillRequest | GateRequest | CensusRequest
+_Request = (
+    DiskRequest
+    | PrivateRequest
+    | CopyRequest
+    | DrillRequest
+    | GateRequest
+    | CensusRequest
+    | ViewRequest
+)
 
 AGENT = "straybit.disk-agent"
 """The label of the agent's container."""
