@@ -21,6 +21,7 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 DESCRIPTION = {**STORE, "callers": {"web": {**WEB, "requests": {"db": ["read"]}}}}
 HEALTHY_REDIS = {**REDIS, "healthcheck": {"test": "redis-cli ping", "interval": "0.5s"}}
 AFTER_DB = {"depends_on": {"db": {"condition": "service_healthy"}}}
+IDLE = "import signal; signal.pause()"
 NEEDS_DB = f"import redis; redis.Redis('db', retry=None).ping()\n{READER}"
 
 
@@ -80,6 +81,22 @@ def test_on_failure_leaves_a_store_down_after_an_orderly_reboot(start):
     cluster = start(services, DESCRIPTION, volumes=["data"], budget_s=4)
     assert "db has `restart: on-failure`, and exited with 0" in failure_of(cluster, OrderlyReboot())
     assert cluster.exec("web", "echo running") == "running\n"
+
+
+WITH_GUEST = {"web": python(HELLO, **POLICY), "guest": python(IDLE, pid="service:web", **POLICY)}
+
+
+def test_a_guest_may_start_before_the_owner_of_its_namespace(start):
+    """No version of the engine waits for the owner of `pid`."""
+    message = failure_of(start(WITH_GUEST, {"callers": {"web": WEB}}, budget_s=3), Reboot())
+    assert "guest has `pid: service:web`, and after a reboot this engine may start it" in message
+
+
+def test_up_at_boot_starts_a_guest(start):
+    """That is the remedy."""
+    cluster = start(WITH_GUEST, {"callers": {"web": WEB}, "up_at_boot": True})
+    passes(cluster, Reboot())
+    assert cluster.exec("guest", "echo running") == "running\n"
 
 
 STAYS_BROKEN = f"""

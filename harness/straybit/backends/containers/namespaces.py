@@ -21,8 +21,14 @@ def namespace_owners(details: ContainerDetails) -> set[str]:
 
 def is_guest_of(guest: ContainerDetails, owner: ContainerDetails) -> bool:
     """Return whether one container uses a namespace of another."""
-    for reference in namespace_owners(guest):
-        is_id = len(reference) >= _MIN_ID_LENGTH and owner.id.startswith(reference)
-        if is_id or reference.lstrip("/") == owner.name:
-            return True
-    return False
+    return any(_refers_to(reference, owner) for reference in namespace_owners(guest))
+
+
+def is_owner_in(mode: str, owner: ContainerDetails) -> bool:
+    """Return whether the mode of one namespace, such as `pid_mode`, names a container."""
+    return mode.startswith(_SHARED) and _refers_to(mode.removeprefix(_SHARED), owner)
+
+
+def _refers_to(reference: str, owner: ContainerDetails) -> bool:
+    is_id = len(reference) >= _MIN_ID_LENGTH and owner.id.startswith(reference)
+    return is_id or reference.lstrip("/") == owner.name

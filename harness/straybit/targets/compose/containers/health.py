@@ -14,6 +14,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import Config
 from straybit.chaos.history.problems import Problem, ProblemKind
+from straybit.targets.compose.containers.heartbeats import HealthcheckRunner
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 
@@ -107,9 +108,22 @@ class ContainerHealth:
         return str(self.failure_of(name) or "")
 
     def _try(self, name: str, command: UserCommand | None) -> str:
+        if command is None:
+            return ""
+        if command.key != "healthcheck":
+            return self._run_once(name, command)
+        services = self._services
+        runner = HealthcheckRunner(
+            run=partial(self._run_once, name, command),
+            is_running=partial(services.running, name),
+            patience_s=max(command.timeout_s, HEALTH_TIMEOUT_S),
+        )
+        was_healthy = services.details[name].state.health.status == "healthy"
+        return services.heartbeats.check(service_of(name), runner, was_healthy=was_healthy)
+
+    def _run_once(self, name: str, command: UserCommand) -> str:
         try:
-            if command is not None:
-                self._services.run(name, command)
+            self._services.run(name, command)
         except BackendError as error:
             return str(error)
         return ""

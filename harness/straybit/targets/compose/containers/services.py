@@ -27,6 +27,7 @@ from straybit.target import Exit
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.containers.heartbeats import Heartbeats
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.programs import command_lines
 from straybit.targets.compose.containers.proxies import ApplicationProxies
@@ -86,6 +87,7 @@ class ComposeServices(ComposeContainers):
         self.stalled: set[str] = set()
         """The containers that have not worked since the last fault of their store."""
         self.shells = ContainerShells(application.engine, self, self.limits)
+        self.heartbeats = Heartbeats()
         self.visitor: Visitor | None = None
         """Only a copy has one, and only if no service has its name."""
         if self.copy and VISITOR not in application.model["services"]:

@@ -23,6 +23,7 @@ from straybit.targets.compose.evidence.policy_advice import (
 )
 from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.order import StartOrder
+from straybit.targets.compose.maintenance.whole.guests import EarlyGuest, find_early_guests
 from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
 from straybit.targets.compose.system.node_disks import ContainerDisks, explaining
 from straybit.targets.compose.system.system import ComposeSystem
@@ -86,6 +87,7 @@ class CopyMachine(Machine):
         self._has_unit = self._services.description.up_at_boot
         self.comes_back = self._has_policies or self._has_unit
         self._left_down: list[str] = []
+        self._early_guests: list[EarlyGuest] = []
         self._error = ""
 
     def prepare(self) -> None:
@@ -155,6 +157,7 @@ class CopyMachine(Machine):
     def _start_as_engine(self) -> None:
         """The engine starts all at once, so any order can happen. This is the worst one."""
         services = self._services
+        self._early_guests = self._find_early_guests()
         guests = {one for name in services.names for one in services.with_guests([name])[1:]}
         hosts = [name for name in services.names if name not in guests and self._is_started(name)]
         callers = services.description.callers
@@ -169,27 +172,46 @@ class CopyMachine(Machine):
                 LIVE.pause(self._stores_late_s)
         self._start(late)
 
+    def _find_early_guests(self) -> list[EarlyGuest]:
+        services = self._services
+        containers = {name: services.details[name] for name in services.names}
+        guests = find_early_guests(containers, self._copy.engine.version()["Version"])
+        return [one for one in guests if self._is_started(one.name) and self._is_started(one.owner)]
+
     def _leave_down(self) -> None:
         services = self._services
         for name in filter(services.is_down_on_purpose, services.names):
             services.expect_no_exit(name)
             if name in self._host.callers.optional:
                 announce(f"The engine does not start {name} after this reboot, so it stays down.")
-            elif not self._is_started(name):
+                continue
+            services.left_down.add(name)
+            if not self._is_started(name):
                 self._left_down.append(name)
-                services.left_down.add(name)
 
     def _start(self, hosts: Sequence[str]) -> None:
-        for name in filter(self._is_started, self._services.with_guests(hosts)):
-            self._services.start(name)
+        services = self._services
+        failing = [name for name in services.names if not self._is_started(name)]
+        failing += [guest.name for guest in self._early_guests]
+        down = services.with_guests(failing)
+        for name in services.with_guests(hosts):
+            if name not in down:
+                services.start(name)
 
     def find_obstacle(self) -> Diagnosis | None:
         """See ApplicationChange."""
         if not (down := sorted(set(map(service_of, self._left_down)))):
-            return None
+            return self._explain_early_guest()
         called = {link.callee for link in self._host.callers.links}
         uncalled = self._services.description.callers.keys() - called
         return explain_missing_policy(down, may_be_optional=sorted(uncalled & set(down)))
+
+    def _explain_early_guest(self) -> Diagnosis | None:
+        services = self._services
+        for guest in self._early_guests:
+            if services.left_down.intersection(services.with_guests([guest.name])):
+                return guest.diagnose()
+        return None
 
     def quote_log(self) -> str:
         """Return what has made `up` fail, such as a job."""

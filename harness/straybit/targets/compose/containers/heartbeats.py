@@ -1,0 +1,66 @@
+"""Health checks that pass only once for each heartbeat of their service.
+
+A worker touches a file, and its `healthcheck` deletes that file. The engine leaves an interval
+between two runs, in which the worker touches it again. straybit's runs follow each other closely,
+so each has to wait for the next heartbeat.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from straybit.backends.clock import LIVE
+
+REPEATS = 2
+"""How many runs directly follow a pass. A heartbeat may happen to come before one of them."""
+CONFIRMATIONS = 3
+"""How often a failure must follow a pass. One may have another cause, such as a lost connection."""
+POLL_S = 0.1
+
+
+@dataclass(frozen=True, kw_only=True)
+class HealthcheckRunner:
+    """`run` runs a container's `healthcheck` once, and returns why it has failed, if it has."""
+
+    run: Callable[[], str]
+    is_running: Callable[[], bool]
+    patience_s: float
+
+    def await_pass(self) -> str:
+        """Repeat the check until it passes. Return its last failure if it does not in time."""
+        reason = ""
+
+        def has_ended() -> bool:
+            nonlocal reason
+            reason = self.run()
+            return not (reason and self.is_running())
+
+        LIVE.wait_until(has_ended, self.patience_s, every_s=POLL_S)
+        return reason
+
+    def needs_heartbeat(self) -> bool:
+        """Return whether a check that has just passed always fails next, and passes again later."""
+        for _ in range(CONFIRMATIONS):
+            has_failed = any(self.run() for _ in range(REPEATS))
+            if not has_failed or self.await_pass():
+                return False
+        return True
+
+
+class Heartbeats:
+    """Learns at the first pass of each service's check, before any fault, whether it needs them."""
+
+    def __init__(self) -> None:
+        self._has_run: set[str] = set()
+        self._is_needed: dict[str, bool] = {}
+
+    def check(self, service: str, runner: HealthcheckRunner, *, was_healthy: bool) -> str:
+        """Return why a check fails, or an empty string. `was_healthy` is the engine's verdict."""
+        # The engine's own run may just have used up a heartbeat.
+        may_need_one = was_healthy and service not in self._has_run
+        self._has_run.add(service)
+        reason = runner.await_pass() if self._is_needed.get(service, may_need_one) else runner.run()
+        if not reason and service not in self._is_needed:
+            self._is_needed[service] = runner.needs_heartbeat()
+        return reason

@@ -1,0 +1,58 @@
+"""The containers that an engine may start before the owner of their namespace. No I/O.
+
+After a boot, the engine starts all containers at once, and does not repeat a start that has failed.
+Docker 29 waits for the owner of a network (moby/moby 50327). No version waits for any other owner.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
+from straybit.backends.containers.engine import is_older
+from straybit.backends.containers.namespaces import is_owner_in
+from straybit.chaos.history.records import Diagnosis
+
+WAITS_FOR_NETWORK_SINCE = "29.0"
+_NETWORK = "network_mode"
+
+
+@dataclass(frozen=True, kw_only=True)
+class EarlyGuest:
+    """A container that the engine starts without waiting for the `owner` that its `key` names."""
+
+    name: str
+    key: str
+    owner: str
+
+    def diagnose(self) -> Diagnosis:
+        """Return why it stays down."""
+        guest, owner = service_of(self.name), service_of(self.owner)
+        remedy = (
+            "let something, such as systemd, run `docker compose up --detach` after a reboot, "
+            "and write `up_at_boot: true` in x-straybit."
+        )
+        if self.key == _NETWORK:
+            remedy += f"\nOr upgrade to Docker Engine {WAITS_FOR_NETWORK_SINCE}, which waits."
+        return Diagnosis(
+            f"{guest} has `{self.key}: service:{owner}`, and after a reboot this engine may start "
+            f"it before {owner}. That start fails, and no `restart` policy repeats it.",
+            remedy,
+        )
+
+
+def find_early_guests(
+    containers: Mapping[str, ContainerDetails], engine_version: str
+) -> Iterator[EarlyGuest]:
+    """Yield one for each namespace for which an engine of this version does not wait."""
+    waits_for_network = not is_older(engine_version, WAITS_FOR_NETWORK_SINCE)
+    for name, guest in containers.items():
+        config = guest.host_config
+        modes = {"pid": config.pid_mode, "ipc": config.ipc_mode, _NETWORK: config.network_mode}
+        awaited = config.network_mode if waits_for_network else None
+        for key, mode in modes.items():
+            if mode != awaited:
+                owners = (one for one, details in containers.items() if is_owner_in(mode, details))
+                yield from (EarlyGuest(name=name, key=key, owner=owner) for owner in owners)
