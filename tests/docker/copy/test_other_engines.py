@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.engine import Engine, EngineError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 
@@ -14,6 +14,10 @@ APP = {"image": "python:3.12-slim", "command": "sleep 600", "init": True}
 COPY = {"x-straybit": {"copy": True}}
 DROPS_UNKNOWN_OPTIONS = """
 words = [word for word in words if "inhibit_ipv4" not in word]
+"""
+CREATES_MISSING_FOLDERS = """
+for folder in re.findall(r'type=bind,"src=([^"]*)"', " ".join(words)):
+    os.makedirs(folder, exist_ok=True)
 """
 
 
@@ -38,3 +42,21 @@ def test_an_engine_that_cannot_seal_gets_no_copy(project, copy_of, imitate):
     imitate(DROPS_UNKNOWN_OPTIONS)
     with pytest.raises(EngineError, match=r"cannot seal a copy: .*inhibit_ipv4"), copy_of():
         pass
+
+
+def test_docker_desktop_creates_no_folder(project, copy_of, imitate, monkeypatch):
+    """On Windows, it would for each missing source of a mount, even one of another profile."""
+    (project.folder / "data").mkdir()
+    (project.folder / "data" / "file").write_text("mine\n")
+    services = {
+        "app": {**APP, "volumes": ["./data:/data", "./new:/new"]},
+        "tool": {**APP, "volumes": ["./unused:/unused"], "profiles": ["tools"]},
+    }
+    project.write(services, **COPY)
+    imitate(CREATES_MISSING_FOLDERS)
+    info = Engine.info
+    monkeypatch.setattr(Engine, "info", lambda it: info(it) | {"OperatingSystem": "Docker Desktop"})
+    monkeypatch.setenv("WSL_DISTRO_NAME", "Ubuntu")
+    with copy_of():
+        assert project.run("docker compose exec -T app cat /data/file") == "mine\n"
+    assert sorted(path.name for path in project.folder.iterdir()) == ["compose.yaml", "data"]

@@ -19,8 +19,9 @@ from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.programs import command_lines, guess_store
 from straybit.targets.compose.copying.contents import find_content_variables
 from straybit.targets.compose.copying.keys import require_known_keys
+from straybit.targets.compose.copying.linked_sources import follow_inner_links
 from straybit.targets.compose.copying.measuring import measure_usage
-from straybit.targets.compose.copying.mounts import find_other_mounts
+from straybit.targets.compose.copying.other_mounts import find_other_mounts
 from straybit.targets.compose.copying.ways_out import lenders_of
 from straybit.targets.compose.description.links import Model
 
@@ -37,7 +38,8 @@ class Original:
             if (details := application.inspect(summary.id))
         }
         self.running = {name: one for name, one in self.containers.items() if one.state.running}
-        self.model = self._read_model()
+        self._model_as_written = self._read_model()
+        self.model = follow_inner_links(self._model_as_written)
         require_known_keys(self.model)
         self.content_variables = find_content_variables(application, self.model, self.containers)
 
@@ -189,7 +191,7 @@ class Original:
     def find_missed_mounts(self, services: Collection[str]) -> Iterator[Gap]:
         """Yield a gap for each place with data that the compose file does not lead to."""
         for service in sorted(self.containers.keys() & self.model["services"].keys() & {*services}):
-            settings = self.model["services"][service]
+            settings = self._model_as_written["services"][service]
             for mount in find_other_mounts(settings, self.model, self.containers[service]):
                 sentence = (
                     f"The data of {service} in {mount.name or mount.source} is not tested, "

@@ -8,6 +8,7 @@ from straybit.backends import clean_up_on_error
 from straybit.backends.containers.covers import CONFINEMENT
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.targets.compose.containers.engine_volumes import list_volumes
+from straybit.targets.compose.copying.engine_paths import is_name_of, would_be_created
 from straybit.targets.compose.copying.mounts import Source
 from straybit.targets.compose.disks.agent import AgentProcess, read_only_folder
 from straybit_faults.disk import copy_protocol as protocol
@@ -32,9 +33,16 @@ def read_only(source: Source, name: str) -> str:
 
 
 def existing_volumes(engine: Engine, sources: Collection[Source]) -> list[Source]:
-    """Leave out the volumes that do not exist. The engine would create them for a mount."""
+    """Leave out the volumes and folders that the engine would create for a mount."""
     volumes = list_volumes(engine)
-    return [source for source in sources if not source.is_volume or source.name in volumes]
+    info = engine.info()
+
+    def is_missing(source: Source) -> bool:
+        if source.is_volume:
+            return source.name not in volumes
+        return would_be_created(source.name, info)
+
+    return [source for source in sources if not is_missing(source)]
 
 
 def open_sources(
@@ -56,10 +64,11 @@ def open_sources(
 
 
 def _missing_in(error: EngineError, sources: Collection[Source]) -> Source:
-    """Only the engine knows which paths its host has. Docker Desktop gives them a prefix."""
+    """Only the engine knows which paths its host has."""
     path = str(error).partition(_MISSING)[2]
-    endings = (path, path.removesuffix("."))
-    named = [one for one in sources if any(ending.endswith(one.name) for ending in endings)]
+    spellings = (path, path.removesuffix("."))
+    folders = [source for source in sources if not source.is_volume]
+    named = [one for one in folders if any(is_name_of(name, one.name) for name in spellings)]
     if not named:
         raise error
     return max(named, key=lambda source: len(source.name))

@@ -1,0 +1,49 @@
+"""The mounted folders that only seem to be inside another one, because their path has a link.
+
+A copy mounts an inner folder again inside the outer one. The engine refuses that at a link.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterator
+from copy import deepcopy
+from pathlib import Path
+from typing import Any
+
+from straybit.targets.compose.copying.hooks import with_hooks
+from straybit.targets.compose.description.links import Model
+
+
+def follow_inner_links(model: Model) -> Model:
+    """Return a model in which each source inside another source is where its links lead."""
+    model = deepcopy(model)
+    places = list(_list_places(model))
+    sources = [Path(settings[key].replace("$$", "$")) for settings, key in places]
+    for (settings, key), source in zip(places, sources, strict=True):
+        if (target := _follow(source, sources)) != source:
+            settings[key] = str(target).replace("$", "$$")
+    return model
+
+
+def _list_places(model: Model) -> Iterator[tuple[dict[str, Any], str]]:
+    """Yield each mapping that has a path of the engine's host, with the key of that path."""
+    for service in model["services"].values():
+        mounts = (mount for one in with_hooks(service) for mount in one.get("volumes") or ())
+        yield from ((mount, "source") for mount in mounts if mount["type"] == "bind")
+    for volume in (model.get("volumes") or {}).values():
+        options = volume.get("driver_opts") or {}
+        if "bind" in options.get("o", "") and "device" in options:
+            yield options, "device"
+
+
+def _follow(source: Path, sources: Collection[Path]) -> Path:
+    """Links above all sources stay, since they may only exist on this machine, as on macOS."""
+    around = [folder for folder in source.parents[:-1] if folder in sources]
+    if not around:
+        return source
+    outermost = around[-1]
+    real_source, real_outer = Path(os.path.realpath(source)), Path(os.path.realpath(outermost))
+    if real_source.is_relative_to(real_outer):
+        return outermost / real_source.relative_to(real_outer)
+    return real_source
