@@ -16,7 +16,7 @@ from straybit.targets.compose.description.links import Model
 
 
 def follow_inner_links(model: Model) -> Model:
-    """Return a model in which each source inside another source is where its links lead."""
+    """Return a model in which each folder inside another source is where its links lead."""
     model = deepcopy(model)
     places = list(_list_places(model))
     sources = [Path(settings[key].replace("$$", "$")) for settings, key in places]
@@ -40,7 +40,8 @@ def _list_places(model: Model) -> Iterator[tuple[dict[str, Any], str]]:
 def _follow(source: Path, sources: Collection[Path]) -> Path:
     """Links above all sources stay, since they may only exist on this machine, as on macOS."""
     around = [folder for folder in source.parents[:-1] if folder in sources]
-    if not around:
+    is_file = os.path.exists(source) and not os.path.isdir(source)  # noqa: PTH110, PTH112 - they ignore a lack of permission
+    if is_file or not around:
         return source
     outermost = around[-1]
     real_source, real_outer = Path(os.path.realpath(source)), Path(os.path.realpath(outermost))

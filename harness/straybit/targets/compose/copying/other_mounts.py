@@ -8,6 +8,7 @@ from pathlib import PurePosixPath
 from straybit.backends.containers.details import ContainerDetails, Mount
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.copying.engine_paths import is_name_of
+from straybit.targets.compose.copying.view.sockets import socket_points
 from straybit.targets.compose.description.links import Model
 
 
@@ -18,7 +19,7 @@ def find_other_mounts(service: Model, model: Model, container: ContainerDetails)
     declared = {_path_in(entry["target"]): entry for entry in service.get("volumes") or ()}
     for mount in filter(_keeps_data, container.mounts):
         entry = declared.get(str(PurePosixPath(mount.destination)), {})
-        if not _leads_to(mount, entry, model):
+        if not (mount.destination in socket_points(service) or _leads_to(mount, entry, model)):
             yield mount
 
 
