@@ -127,6 +127,8 @@ class EngineView:
         reason = "the engine has stopped reporting events"
         try:
             for event in events:
+                if self._agent is None:
+                    return
                 if appearance.shows(event["Actor"]["Attributes"]):
                     actual = self._inspect(event["Actor"]["ID"])
                     container = actual and appearance.describe_container(actual)
