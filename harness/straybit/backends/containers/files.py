@@ -1,11 +1,15 @@
-"""Copy a file out of a container. That needs no program in it, and works after its exit."""
+"""Read the files of a container. That needs no program in it, and works after its exit."""
 
 from __future__ import annotations
 
+import base64
+import json
 import tarfile
-from functools import partial
+from collections.abc import Iterable
+from functools import cache, partial
 from io import BytesIO
 from pathlib import PurePosixPath
+from typing import Any
 
 from docker import APIClient
 
@@ -16,6 +20,8 @@ MAX_FILE_BYTES = 256 * 1024 * 1024
 TOO_LARGE = f"it has more than {MAX_FILE_BYTES >> 20} MB"
 MAX_LINKS = 8
 """Number of symbolic links that are followed to a file in a container."""
+_FOLDER_BIT = 1 << 31
+"""In the mode of a file, as Go and so the engine report it."""
 
 
 class CopyError(OSError):
@@ -43,6 +49,37 @@ def read_file(engine: Engine, container: ContainerDetails, path: str) -> tuple[s
             return path, bytearray()
         raise CopyError(str(error)) from None
     raise OSError("it is not a file")
+
+
+def is_folder(engine: Engine, container_id: str, path: str) -> bool:
+    """Return whether a container has a folder at this path. Raises EngineError."""
+    return bool(_read_status(engine, container_id, path).get("mode", 0) & _FOLDER_BIT)
+
+
+def follow_links(engine: Engine, container_id: str, paths: Iterable[str]) -> set[str]:
+    """Return where some paths of a container lead, as /lib/x to /usr/lib/x. Raises EngineError."""
+
+    @cache
+    def resolve(path: PurePosixPath) -> PurePosixPath:
+        if path == path.parent:
+            return path
+        entry = resolve(path.parent) / path.name
+        target = _read_status(engine, container_id, str(entry)).get("linkTarget")
+        return PurePosixPath(target or entry)
+
+    return {str(resolve(PurePosixPath(path))) for path in paths}
+
+
+def _read_status(engine: Engine, container_id: str, path: str) -> dict[str, Any]:
+    """Return nothing if the path is missing. The target of a link is a real, absolute path."""
+
+    def ask(api: APIClient) -> str:
+        url = f"{api.base_url}/v{api.api_version}/containers/{container_id}/archive"
+        response = api.head(url, params={"path": path}, timeout=api.timeout)
+        return response.headers.get("X-Docker-Container-Path-Stat", "")
+
+    status = engine.ask(ask, f"{path} cannot be read")
+    return json.loads(base64.b64decode(status)) if status else {}
 
 
 def _download(container: str, path: str, api: APIClient) -> bytearray:

@@ -20,11 +20,15 @@ _DELETED = 2
 
 @dataclass(frozen=True)
 class Layer:
-    """The `files` that a container has written, and the paths that it has `added` or `deleted`."""
+    """The `files` that a container has written, and the paths that it has `added` or `deleted`.
+
+    `old_folders` are those of its image with a change inside. They may have a new owner, too.
+    """
 
     files: Sequence[str]
     added: Collection[str]
     deleted: Collection[str]
+    old_folders: Collection[str] = ()
 
 
 def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> Layer:
@@ -34,7 +38,8 @@ def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> L
     folders = {str(PurePosixPath(path).parent) for path in paths}
     added = {change["Path"] for change in changes if change["Kind"] == _ADDED}
     deleted = {change["Path"] for change in changes if change["Kind"] == _DELETED}
-    return Layer(sorted(paths.difference(skip, folders)), added, deleted)
+    old_folders = paths.intersection(folders) - added
+    return Layer(sorted(paths.difference(skip, folders)), added, deleted, old_folders)
 
 
 def find_in_layer(

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import base64
-import json
 import os
 from collections.abc import Collection, Iterator
 from functools import partial
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
 
-from docker import APIClient
-
 from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
-from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.files import follow_links, is_folder
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import (
@@ -34,10 +31,10 @@ from straybit.targets.compose.disks.volumes import point_around
 from straybit.targets.compose.evidence.layer_paths import choose_paths
 from straybit.targets.compose.evidence.original_data import OriginalContainer, OriginalData
 
+MAX_READINGS_AT_ONCE = 4
+"""To list a layer, the engine walks through all files of its image."""
 _ENGINE_MOUNTS = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 """Every container has these, although the engine does not list them."""
-_FOLDER_BIT = 1 << 31
-"""In the mode of a file, as Go and so the engine report it."""
 
 
 def read_original(application: ContainerGroup) -> OriginalData:
@@ -55,8 +52,9 @@ def read_original(application: ContainerGroup) -> OriginalData:
             if service_of(name) in services and (details := application.inspect(summary.id))
         }
         running = {service_of(name) for name, one in containers.items() if one.state.running}
+        readings = [partial(_describe, application, *entry) for entry in containers.items()]
         return OriginalData(
-            containers=[_describe(application, *entry) for entry in containers.items()],
+            containers=list(LIVE.together(readings, at_once=MAX_READINGS_AT_ONCE)),
             volume_names=declared.union(_list_volumes(application)),
             with_profile=tuple(name for name in sorted(running) if services[name].get("profiles")),
             compose_options=tuple(_list_options(application, containers.values())),
@@ -73,13 +71,14 @@ def _describe(application: Application, name: str, details: ContainerDetails) ->
     points = {mount.destination.rstrip("/"): mount for mount in details.mounts}
     in_memory = {point.rstrip("/") for point in details.host_config.tmpfs}
     in_memory.update(point for point, mount in points.items() if application.is_in_memory(mount))
-    mounts = {*points, *in_memory, *_ENGINE_MOUNTS, *_list_configs(settings)}
+    declared = {*points, *in_memory, *_list_configs(settings)}
+    mounts = {*declared, *follow_links(engine, details.id, declared), *_ENGINE_MOUNTS}
 
     written = choose_paths(
         read_layer(engine, details.id, skip=()),
         mounts=mounts,
         code_folder=config.working_dir,
-        is_folder=partial(_is_folder, engine, details.id),
+        is_folder=partial(is_folder, engine, details.id),
     )
     late_folder = _find_late_folder(store, details)
     if late_folder not in ("", "/") and not point_around(late_folder, mounts):
@@ -119,16 +118,6 @@ def _find_late_folder(store: KnownStore | None, details: ContainerDetails) -> st
     words = " ".join(details.config.command).split()
     chosen = dict(pairwise(words)).get(store.folder_setting, "")
     return str(PurePosixPath("/", details.config.working_dir, chosen))
-
-
-def _is_folder(engine: Engine, container_id: str, path: str) -> bool:
-    def ask(api: APIClient) -> str:
-        url = f"{api.base_url}/v{api.api_version}/containers/{container_id}/archive"
-        response = api.head(url, params={"path": path}, timeout=api.timeout)
-        return response.headers.get("X-Docker-Container-Path-Stat", "")
-
-    status = engine.ask(ask, f"{path} cannot be read")
-    return bool(status and json.loads(base64.b64decode(status))["mode"] & _FOLDER_BIT)
 
 
 def _list_volumes(application: Application) -> list[str]:
