@@ -19,6 +19,7 @@ from straybit.chaos.workload.connections.connection import Connection
 from .memory import IDS, NODES, as_workload, replicas, store_of, with_stores
 
 LATENCY_S = 0.01
+TRANSACTION_S = 0.2
 
 
 class Replica:
@@ -57,15 +58,42 @@ class Replica:
         return {key: (self.load if key.startswith("sbhot") else self.data.get)(key) for key in keys}
 
 
+class SqlReplica(Replica):
+    """It also runs transactions, one at a time."""
+
+    isolation = "serializable"
+
+    def __init__(self, clock, peers):
+        super().__init__(clock, peers)
+        self.lists = peers[0].lists if peers else {}
+
+    def transact(self, steps):
+        self.clock.pause(TRANSACTION_S)
+        found = []
+        for kind, key, *number in steps:
+            items = self.lists.setdefault(key, [])
+            items += number
+            if kind == "read":
+                found.append(list(items))
+        return found
+
+
 @pytest.fixture
-def nodes(simulated):
+def workload():
+    return "mixed"
+
+
+@pytest.fixture
+def nodes(simulated, workload):
+    replica_type = SqlReplica if "transactions" in workload else Replica
     peers = []
-    peers += [Replica(simulated.clock, peers) for _ in NODES]
+    for _ in NODES:
+        peers.append(replica_type(simulated.clock, peers))
     return peers
 
 
 @pytest.fixture
-def mixed(simulated, nodes):
+def mixed(simulated, nodes, workload):
     """Run a trial, whose block plants a defect."""
 
     @contextmanager
@@ -73,7 +101,7 @@ def mixed(simulated, nodes):
         runs = iter(range(100))
         with (
             as_workload(simulated, nodes, new_run=runs.__next__, **description),
-            simulated.trial(fault, workload="mixed") as trial,
+            simulated.trial(fault, workload=workload) as trial,
         ):
             yield trial
             trial.watch(watch_s)
@@ -135,6 +163,11 @@ def test_each_workload_of_a_list_must_be_possible(simulated, nodes, second, mess
 
 
 class TestHarm:
+    @pytest.fixture(params=["mixed", ["mixed", "transactions"]], ids=["alone", "both"])
+    def workload(self, request):
+        """The drafted kill of a single server has both."""
+        return request.param
+
     def test_a_value_that_nobody_wrote_fails(self, mixed, nodes):
         """One read is enough."""
         wrong = [b"junk"]

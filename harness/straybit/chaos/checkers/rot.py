@@ -172,6 +172,14 @@ class RotFindings:
             return ""
         return f"{self.node} refuses to return the data" if latest.problems else ""
 
+    @property
+    def refusal_errors(self) -> list[str]:
+        """The errors with which the running node refuses reads, as long as the damage is there."""
+        if not self.refusal or self.latest.is_down or self.latest.file.is_repaired:
+            return []
+        reads = self.latest.reads_with(ReadResult.FAILED)
+        return [read.error for read in reads if read.node == self.node]
+
     # -- validity ----------------------------------------------------------------------------------
 
     @property

@@ -107,7 +107,8 @@ def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
     """Return the load that explains why the system has not recovered yet, or an empty string."""
     bounds = findings.recovery
     history = findings.history
-    is_proven = findings.is_sticky or findings.crashed or history.dead or keeps_exiting(history)
+    is_final = history.dead or history.without_topic or keeps_exiting(history)
+    is_proven = findings.is_sticky or findings.crashed or is_final
     if not findings.stays_broken or not bounds.problems or is_proven:
         return ""
     excuse = excuse_absence(history, bounds.at_least_s, since=bounds.broken_since, limit_s=limit_s)

@@ -399,7 +399,9 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The noticed messages that other trials changed, and whether that was during this one."""
     exits: tuple[Exit, ...] = ()
     dead: tuple[str, ...] = ()
-    """The nodes that had exited by the end of the recovery, and that nothing would restart."""
+    """The nodes that had exited by the end of the recovery, and that were not coming back."""
+    without_topic: tuple[str, ...] = ()
+    """The brokers that had come back without the workload's topic, which ended the recovery."""
     hindrances: tuple[Hindrance, ...] = ()
     """What was seen of the nodes that still failed when the wait for the recovery ended."""
     last_output: str = ""

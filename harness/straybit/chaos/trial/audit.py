@@ -72,7 +72,8 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
     workloads.yield_to_audit()
     if workloads.must_wait():
         return
-    if any(RotFindings(rot, history).refusal for rot in history.rot) and not down:
+    rots = [RotFindings(rot, history) for rot in history.rot]
+    if any(rot.refusal for rot in rots) and not down:
         _await_survivors(observer, workloads, observer.deadline(budget_s, since=since))
     deadlines = [observer.deadline(MIN_CATCH_UP_S)]
 
@@ -87,7 +88,13 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
         history.probes += _await_duties(observer, duties, [*deadlines, probing])
 
     has_recovered = not history.probes[-1].problems
-    audit = Audit(since=since, down=down, has_recovered=has_recovered, goes_on=workloads.goes_on)
+    audit = Audit(
+        since=since,
+        down=down,
+        has_recovered=has_recovered,
+        goes_on=workloads.goes_on,
+        refusals=[error for rot in rots for error in rot.refusal_errors],
+    )
     if audit.has_recovered:
         deadlines.append(observer.deadline(budget_s, since=since))
     for together in [list(workloads)] if workloads.is_running else workloads.by_type():

@@ -1,6 +1,7 @@
 """End the wait for a recovery that a dead node rules out.
 
 A node is *dead* if it has exited by itself, and nothing will start it again.
+So is a single server that rejects its own files at each start.
 The trial fails in any case then. But the others decide whether data is lost, too,
 so the wait goes on for as long as they may still catch up.
 """
@@ -11,7 +12,9 @@ import math
 from collections.abc import Callable
 
 from straybit.chaos.checkers.dependents import blameless
+from straybit.chaos.checkers.failed_starts import rejects_its_files
 from straybit.chaos.history.problems import short_name
+from straybit.chaos.history.rot import MAX_EXITS
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.workload.capabilities import SpotChecker
 
@@ -33,9 +36,22 @@ class DeadNodeWatch:
         """A test's own repair may still start a node that had exited before its end."""
         history = self._history
         since = history.recovery.ended if history.is_repair and history.recovery else -math.inf
-        dead = self._observer.subject.system.find_dead(since)
+        exited = self._observer.subject.system.find_dead(since)
+        dead = dict.fromkeys([*exited, *self._find_rejecting()])
         excused = blameless(history)
         return tuple(node for node in dead if short_name(node) not in excused)
+
+    def _find_rejecting(self) -> list[str]:
+        """The node of a cluster may yet replace its files with a copy from the others."""
+        observer, history = self._observer, self._history
+        if observer.workloads is None or history.is_repair:
+            return []
+        observer.fetch_exits()
+        if len(history.exits) < MAX_EXITS:
+            return []
+        observer.fetch_notices()
+        servers = sorted(observer.workloads.single_servers())
+        return [node for node in servers if rejects_its_files(history, node)]
 
     def _have_others_settled(self, dead: tuple[str, ...]) -> bool:
         state = self._observer.read_state()

@@ -401,7 +401,7 @@ class Phases:
 
     def _await_recovery(self, within_s: float | None = None) -> None:
         observer = self._observer
-        Prober(observer, is_hopeless=self._rot_watch.is_any_down).await_recovery(within_s)
+        Prober(observer, is_hopeless=self._rot_watch.is_hopeless).await_recovery(within_s)
         observer.fetch_away()
         if self.history.away and self.history.last_state(TrialStage.RECOVERY).silent:
             self.look()  # a silent service may have been stopped during the last comparison

@@ -26,6 +26,7 @@ from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.dead_nodes import DeadNodeWatch
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.full_copies import await_receipts
+from straybit.chaos.trial.gone_topics import is_only_topic_missing
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.probe_choice import ProbeChoice, basic_probes
 from straybit.chaos.trial.workload_probes import (
@@ -209,7 +210,7 @@ class Prober:
         time_scale = self._subject.traits.time_scale
 
         def check() -> tuple[str, ...]:
-            self._history.dead = ()
+            self._history.dead = self._history.without_topic = ()
             problems = self.check_recovered()
             self._limit_workload(self._history.probes[-1])
             return problems
@@ -294,11 +295,14 @@ class Prober:
         return deadline.has_passed(round_began) or self._is_loss_final(budget_s, since)
 
     def _is_loss_final(self, budget_s: float, since: float) -> bool:
-        """Healthy nodes have one budget to show their data, whether or not they take writes."""
+        """Healthy nodes have one budget to show their data, unless they say that it is gone."""
         latest = self._history.probes[-1]
         only_refuses_writes = all(one.name == WRITE_PROBE for one in latest.results if one.problems)
         if self._has_looked_for_loss or not only_refuses_writes:
             return False
+        choose_probes = partial(self._choice.for_recovery, self._extra)
+        if is_only_topic_missing(self._observer, choose_probes, since=since):
+            return True
         if not self._observer.deadline(budget_s, since=since).has_passed(latest.began):
             return False
         self._has_looked_for_loss = True

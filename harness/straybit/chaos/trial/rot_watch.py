@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from straybit.chaos.checkers.rot import RotFindings
 from straybit.chaos.disks import FileDamage
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.history.problems import sentences
+from straybit.chaos.history.problems import ProblemKind, sentences
 from straybit.chaos.history.rot import ReadResult, RotRound
 from straybit.chaos.trial.audit import await_owed
 from straybit.chaos.trial.observer import Observer
@@ -82,10 +82,29 @@ class RotWatch:
 
         self.wait_until(is_decided, self._history.budgets["detected"])
 
-    def is_any_down(self) -> bool:
-        """Return whether a damaged node is not coming back, so that nothing can recover."""
-        if not self._history.rot:
+    def is_hopeless(self) -> bool:
+        """Return whether a damaged node rules out a recovery. Call it after a failed round."""
+        return bool(self._history.rot) and (self._is_any_down() or self._has_server_hung())
+
+    def _has_server_hung(self) -> bool:
+        """Return whether a single server that has logged its damage still fails after one budget.
+
+        A second budget would only wait for a repair, for which that server has no source.
+        """
+        history, workloads = self._history, self._observer.workloads
+        if workloads is None or (start := history.recovery) is None:
             return False
+        latest = history.probes[-1]
+        deadline = self._observer.deadline(history.budgets[start.budget], since=start.began)
+        if not deadline.has_passed(latest.began):
+            return False
+        unhealthy = {one.node for one in latest.failures if one.kind is ProblemKind.UNHEALTHY}
+        suspects = unhealthy & workloads.single_servers()
+        rots = (RotFindings(rot, history) for rot in history.rot if rot.receipt.node in suspects)
+        return any(rot.has_named_damage and not rot.latest.file.is_repaired for rot in rots)
+
+    def _is_any_down(self) -> bool:
+        """Return whether a damaged node is not coming back, so that nothing can recover."""
         self._observer.fetch_exits()
         self._observer.fetch_notices()
         rots = [RotFindings(rot, self._history) for rot in self._history.rot]

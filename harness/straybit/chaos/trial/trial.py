@@ -414,7 +414,7 @@ class Trial(StoreTrial):
         bounds = findings.recovery
         deadline = self._observer.deadline(within_s, since=bounds.broken_since)
         has_time_left = not deadline.has_passed(bounds.broken_since + bounds.at_least_s)
-        is_hopeless = findings.lasting_problems or self.history.dead
+        is_hopeless = findings.lasting_problems or self.history.dead or self.history.without_topic
         return (
             bool(bounds.problems) and not is_hopeless and has_time_left and self._is_undisturbed()
         )

@@ -99,6 +99,10 @@ class SpotChecker(Capability):
     def find_new_harm(self) -> Iterable[str]:
         """Read outside a trial, and describe the harm that no audit has found."""
 
+    def is_gone(self) -> bool:
+        """Return whether every node says that the place for its data no longer exists."""
+        return False
+
     def is_lost_everywhere(self, before: float) -> bool:
         """Return whether all nodes answer, and lack a write that was acknowledged `before`."""
-        return False
+        return self.is_gone()

@@ -99,6 +99,8 @@ class Audit:
     has_recovered: bool = True
     goes_on: bool = False
     """Whether another round of a storm follows, so that writes may be in progress."""
+    refusals: Collection[str] = ()
+    """The errors with which nodes refuse to return data whose damage they have logged."""
 
 
 @dataclass(frozen=True, kw_only=True)

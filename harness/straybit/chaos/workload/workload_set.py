@@ -52,6 +52,11 @@ class WorkloadSet:
         """Like `unique_values`, without those that an application stores in its own way."""
         return [values for values in self.unique_values() if not values.layout.is_application]
 
+    def single_servers(self) -> set[str]:
+        """Return the node of each store that is a single server."""
+        stores = (workload.store for workload in self if workload.store.is_single_server)
+        return {node for store in stores for node in store.nodes}
+
     def by_type(self) -> list[list[Workload]]:
         """Return the workloads of each kind."""
         return [list(workloads) for _, workloads in itertools.groupby(self, type)]

@@ -265,6 +265,10 @@ class RabbitDriver(BrokerDriver[RabbitSettings, Channel], EditCounter):
                     return status.messages == 0
         return True
 
+    def lacks_topic(self, topic: str) -> bool:
+        """See BrokerConnection. A node takes logins only after it has recovered its queues."""
+        return self._status_of(topic) is None
+
     def _status_of(self, topic: str) -> QueueStatus | None:
         self.require_login()
         return queue_status(self.node, topic, vhost=self.settings.vhost)

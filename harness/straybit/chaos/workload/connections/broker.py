@@ -84,6 +84,10 @@ class BrokerConnection(Connection):
         A topic that no longer exists is drained.
         """
 
+    def lacks_topic(self, topic: str) -> bool:
+        """Return whether the node has finished its start, and says that there is no such topic."""
+        return False
+
 
 class LogReader(Connection):
     """The capability for `READ_LOG`. A queue lacks it."""

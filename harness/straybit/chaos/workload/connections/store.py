@@ -169,6 +169,11 @@ class Store:
         return replace(self, name=name, nodes=kinds)
 
     @property
+    def is_single_server(self) -> bool:
+        """Whether its only node keeps the data itself, so that nobody can send it a good copy."""
+        return len(self.nodes) == 1 and self.replicates_one_log
+
+    @property
     def has_rotation(self) -> bool:
         """Whether requests in a row must meet servers that take turns, so none may overlap."""
         return self.server_count > 1

@@ -22,7 +22,7 @@ from straybit.chaos.history.operations import (
     TrialStage,
 )
 from straybit.chaos.workload.connections.broker import BrokerConnection, LogReader
-from straybit.chaos.workload.connections.connection import Kind
+from straybit.chaos.workload.connections.connection import Kind, RefusedError
 from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.kind_probe import Attempt
 from straybit.chaos.workload.messages.ledger import MessageLedger, at_position, is_quoted
@@ -90,6 +90,8 @@ class Topic(UniqueValues):
         self.acknowledged = []
         self.accepting: set[str] = set()
         """The nodes whose last send was acknowledged."""
+        self._was_refused = False
+        """Whether the last send that failed got a refusal, and not a timeout or the like."""
         self.message_count = 0
         self._recorder = Recorder(self.ledger.log, clock.now, Origin.WORKLOAD, store=store.name)
 
@@ -120,6 +122,16 @@ class Topic(UniqueValues):
                 connection.create_topic(self.store.topics.current)
             self.name = self.store.topics.ensure(connection)
 
+    def is_gone(self) -> bool:
+        """Return whether sends are refused, and every node says that it has no such topic."""
+        is_refused = self._was_refused and not self.accepting
+        return is_refused and all(map(self._is_unknown_to, self.store.nodes))
+
+    def _is_unknown_to(self, node: str) -> bool:
+        with suppress(Exception), self._connection(node) as connection:  # an error proves nothing
+            return connection.lacks_topic(self.name)
+        return False
+
     def write(self, node: str, stage: TrialStage = TrialStage.FAULT, *, count: int = 1) -> Attempt:
         """Send new messages through a node, in as few requests as possible, until one fails."""
         recorder = replace(self._recorder, node=node, stage=stage)
@@ -131,6 +143,7 @@ class Topic(UniqueValues):
                     self._send(recorder, connection, keys)
         except Exception as error:
             self.accepting.discard(node)
+            self._was_refused = isinstance(error, RefusedError)
             return Attempt(node, describe_error(error))
         self.accepting.add(node)
         return Attempt(node)

@@ -147,6 +147,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
             if self.topic.lacked_by(node, keys):
                 yield Problem.behind(node)
 
+    def is_gone(self) -> bool:
+        """See SpotChecker."""
+        return self.topic.is_gone()
+
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
         """See SpotChecker. A follower may not show its last messages before it leads."""
         return self.watch_survivors(dead)

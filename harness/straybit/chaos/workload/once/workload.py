@@ -296,12 +296,18 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         lag = self._find_lag_in(ledger, audit)
         may_drop = ledger.has_fewer_copies and not audit.down
         # No later read can undo a change, but a missing write may still be on its way.
-        may_improve = audit.has_recovered and (bool(lag) or may_drop) and not ledger.changed
+        is_settled = bool(ledger.changed) or self._is_refused_for_good(ledger, audit)
+        may_improve = audit.has_recovered and (bool(lag) or may_drop) and not is_settled
         self._suspects = {write.key for write in (*ledger.lost, *ledger.split)}
         is_certain = is_fenced and bool(self._suspects) and self._suspects <= earlier
         is_pending = (bool(self._suspects) or may_improve) and not (is_late or is_certain)
         begins_fence = bool(may_fence and self._suspects) and not earlier
         return Owed(lag=lag, is_pending=is_pending, needs_time=not begins_fence, shown_at=shown_at)
+
+    def _is_refused_for_good(self, ledger: LedgerFindings, audit: Audit) -> bool:
+        """Return whether a single server refuses its damaged data."""
+        errors = set(ledger.unreadable.values())
+        return self.store.is_single_server and bool(errors) and errors.issubset(audit.refusals)
 
     def _wait_for_backlog(self, backlog: BacklogAudit, audit: Audit, *, is_late: bool) -> Owed:
         """Neither that nor the reads are part of the recovery: straybit has caused both."""

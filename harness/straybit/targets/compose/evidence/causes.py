@@ -35,6 +35,8 @@ class StoreCase:
     handovers: Sequence[Handover] | None = None
     dead: Sequence[str] = ()
     """The nodes that have exited for good. The failure quotes the log of the first."""
+    rejecting: Sequence[str] = ()
+    """The dead nodes that a restart policy keeps starting on damaged files."""
     has_refused_rot: bool = False
     """Whether a node has noticed bit rot, and has returned none of it."""
     where: str = ""
@@ -57,8 +59,11 @@ class StoreCase:
                     risk for risk in left if risk not in (one.weakness.risk, *one.weakness.also)
                 ]
         if self.dead and (of_exit := [risk for risk in left if risk in _OF_AN_EXIT]):
+            fate = "has exited, and nothing restarts it"
+            if self.dead[0] in self.rejecting:
+                fate = "finds damage in its files at each start, and exits"
             yield CauseLine(
-                f"{self.dead[0]} has exited, and nothing restarts it. See the end of its log.",
+                f"{self.dead[0]} {fate}. See the end of its log.",
                 self.where,
                 label=f"Cause of {_quote_risks(of_exit)}",
             )

@@ -12,6 +12,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.culprits import DATA_RISKS, nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.dependents import find_failed_dependent
+from straybit.chaos.checkers.failed_starts import rejects_its_files
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.full_copies import is_left_behind
 from straybit.chaos.checkers.hindrances import describe_blocked_call
@@ -126,6 +127,7 @@ def explain_history(
             survey=survey,
             handovers=None if survey is None else find_handovers(history, survey),
             dead=[node for node in history.dead if store in software.stores_of([node])],
+            rejecting=[node for node in history.dead if rejects_its_files(history, node)],
             has_refused_rot=any(rot.refusal and not rot.has_changed_data for rot in findings.rots),
             where=_in_store(name),
         )

@@ -33,7 +33,7 @@ from straybit.targets.compose.own_data.reader import MAX_FILES, FileReader, list
 from straybit.targets.compose.own_data.restart import RestartExperiment
 
 MAX_REBUILD_S = 120.0
-"""How long straybit waits for a new container that keeps making lost files again."""
+"""How long straybit waits for a busy new container to make its lost files again."""
 
 
 def find_discarded(services: ComposeServices, census: Census, now: ContainerDetails) -> set[str]:
@@ -166,7 +166,7 @@ class FileWatch:
             ]
             if not lacking or LIVE.now() > deadline:
                 return disposal, fates
-            if not self.experiment.await_rest(partial(_has_any, reader, lacking)):
+            if not self.experiment.await_rest(deadline, partial(_has_any, reader, lacking)):
                 return disposal, fates
 
     def _look(self, before: FilesBefore, reader: FileReader) -> Disposal:

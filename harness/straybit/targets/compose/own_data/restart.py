@@ -29,7 +29,7 @@ from straybit_faults.disk.census_protocol import UNREAD, FileTimes
 SETTLE_S = 2.0
 """How long a program must have been idle before its start counts as finished."""
 MAX_BUSY_S = 60.0
-"""How long straybit waits for a program that is never idle."""
+"""How long the restart waits for a program that is never idle."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,7 +62,7 @@ class RestartExperiment:
             if not self.await_work():
                 return RestartTrace(why_blind=f"{name} did not work after one more restart")
             LIVE.pause(max(0, earliest - LIVE.now()))
-            self.await_rest()
+            self.await_rest(LIVE.now() + MAX_BUSY_S)
 
         with self.open_reader() as reader:
             times = reader.list_times({dirname(path) for path in marked})
@@ -82,14 +82,13 @@ class RestartExperiment:
             every_s=POLL_S,
         )
 
-    def await_rest(self, has_news: Callable[[], bool] = lambda: False) -> bool:
+    def await_rest(self, deadline: float, has_news: Callable[[], bool] = lambda: False) -> bool:
         """Wait until the program is idle, since a worker may answer no probe, or answer early.
 
-        Return True as soon as `has_news` does.
+        Return True as soon as `has_news` does, and False at rest or at the `deadline`.
         """
         details = self.services.inspect(self.name)
         busy_at = LIVE.now()
-        deadline = busy_at + MAX_BUSY_S
         while not has_news():
             if LIVE.now() > min(deadline, busy_at + SETTLE_S):
                 return False
