@@ -3,7 +3,7 @@
 import pytest
 from small_applications import POLICY, REDIS, STORE, failure_of, passes
 
-from straybit import Kill, OrderlyReboot
+from straybit import Kill, OrderlyReboot, TrialFailed
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -18,12 +18,18 @@ def redis_after(script):
 
 
 def test_the_orderly_reboot_finds_what_a_restart_changes(start):
-    """So the draft needs no rolling restart for it."""
+    """So the draft needs no rolling restart. That harm is final, so no second wait follows."""
     db = redis_after("sed -i s/amount-100/amount-900/ appendonlydir/*.aof")
     description = {"stores": {"db": {"kind": "redis", "check_own_data": True}}}
     cluster = start({"db": db}, description, volumes=["data"])
     cluster.exec("db", "redis-cli -n 2 set account amount-100")
-    assert "your database db2 has other values in 1 key" in failure_of(cluster, OrderlyReboot())
+    with cluster.trial(OrderlyReboot()) as trial:
+        trial.expect_outcome("SILENT")
+    ended = trial.history.ended
+
+    with pytest.raises(TrialFailed, match="your database db2 has other values in 1 key"):
+        trial.expect_recovered()
+    assert trial.history.ended == ended
 
 
 def test_a_server_that_rejects_its_files_ends_the_wait(start):

@@ -12,6 +12,7 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.chaos.checkers.data.catalog import check_workloads
+from straybit.chaos.checkers.data.own import OwnDataFindings
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence
 from straybit.chaos.checkers.record import make_record
@@ -55,6 +56,7 @@ from straybit.chaos.trial.store_trial import StoreTrial
 from straybit.chaos.trial.wording import find_check
 from straybit.journal import records
 from straybit.outcome import Outcome
+from straybit.quoting.excerpts import one_line
 from straybit.waiting import waiting_for
 from straybit_faults.flip import FlipIdError
 
@@ -415,9 +417,10 @@ class Trial(StoreTrial):
         deadline = self._observer.deadline(within_s, since=bounds.broken_since)
         has_time_left = not deadline.has_passed(bounds.broken_since + bounds.at_least_s)
         is_hopeless = findings.lasting_problems or self.history.dead or self.history.without_topic
-        return (
-            bool(bounds.problems) and not is_hopeless and has_time_left and self._is_undisturbed()
-        )
+        # The audit has settled any harm to the user's own data, and no later one reads it again.
+        settled = map(one_line, OwnDataFindings(self.history).harm)
+        may_pass = bool(set(bounds.problems).difference(settled))
+        return may_pass and not is_hopeless and has_time_left and self._is_undisturbed()
 
     def expect_restored(
         self, *, within_s: float | str | None = None, lost_at_most_s: float | str | None = None
