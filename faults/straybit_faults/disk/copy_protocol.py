@@ -8,12 +8,15 @@ from __future__ import annotations
 
 import msgspec
 
+from straybit_faults.disk.conventions import Disposables
 from straybit_faults.disk.protocol import MountKind
 
 SEED = "/seed"
 COPIES = "/copies"
 COPIED_FILE = "file"
 """The name of a single file in its volume. A folder's entries keep theirs."""
+MAX_OMITTED_FILES = 1_000
+"""How many of its largest files a part or a layer may lack."""
 
 
 class SourceFacts(msgspec.Struct, frozen=True, kw_only=True):
@@ -27,10 +30,26 @@ class SourceFacts(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PartSize(msgspec.Struct, frozen=True, kw_only=True):
-    """The bytes that a copy of a part's files takes, and whether a path in it has a marker."""
+    """The bytes that a copy of a part's files takes, and whether a path in it has a marker.
+
+    `largest` has the sizes of its largest files. If the seed `can_clone` them, they take no room.
+    """
 
     size: int = 0
     has_marker: bool = False
+    largest: dict[str, int] = {}
+    can_clone: bool = False
+
+
+class Change(msgspec.Struct, frozen=True):
+    """A path that has changed since it was last read, and the name of its `part`.
+
+    If it `is_settled`, the files of that reading are nevertheless of one moment during it.
+    """
+
+    path: str
+    part: str = ""
+    is_settled: bool = False
 
 
 class Room(msgspec.Struct, frozen=True, kw_only=True):
@@ -58,12 +77,11 @@ class InspectSource(_Request, frozen=True):
 
 
 class MeasurePart(_Request, frozen=True, kw_only=True):
-    """Return the `PartSize` of an original. The count stops above `max_bytes`."""
+    """Return the `PartSize` of an original."""
 
     name: str
     excluded: tuple[str, ...]
     marker: str
-    max_bytes: int
 
 
 class MeasureRoom(_Request, frozen=True):
@@ -71,11 +89,26 @@ class MeasureRoom(_Request, frozen=True):
 
 
 class MirrorPart(_Request, frozen=True, kw_only=True):
-    """Make the seed equal to an original. Return a path that has changed since the last time."""
+    """Copy an original to the seed for the first time. `Mirror` describes the fields."""
 
     name: str
     excluded: tuple[str, ...]
+    omitted: tuple[str, ...]
+    disposables: Disposables
     reserve_bytes: int
+
+
+class ReadPart(_Request, frozen=True):
+    """Read all of a part again. Return a `Change`, or None."""
+
+    name: str
+    is_strict: bool
+
+
+class ReadBusy(_Request, frozen=True):
+    """Read what keeps changing in all parts, until that rests. Return a `Change`, or None."""
+
+    is_strict: bool
 
 
 class FindTraces(_Request, frozen=True):
@@ -101,4 +134,13 @@ class FillPart(_Request, frozen=True, kw_only=True):
     subnets: dict[str, str] = {}
 
 
-CopyRequest = InspectSource | MeasurePart | MeasureRoom | MirrorPart | FindTraces | FillPart
+CopyRequest = (
+    InspectSource
+    | MeasurePart
+    | MeasureRoom
+    | MirrorPart
+    | ReadPart
+    | ReadBusy
+    | FindTraces
+    | FillPart
+)

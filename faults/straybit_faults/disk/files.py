@@ -6,6 +6,7 @@ import errno
 import os
 import re
 import stat
+import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -63,13 +64,15 @@ class NodeFile:
         return offsets
 
 
-def read_chunks(fd: int, *, overlap: int = 0) -> Iterator[tuple[int, bytes]]:
+def read_chunks(
+    fd: int, *, start: int = 0, stop: int = sys.maxsize, overlap: int = 0
+) -> Iterator[tuple[int, bytes]]:
     """Yield the offset and the bytes of each piece of a file, and skip its holes."""
-    end = 0
-    while True:
+    end = start
+    while end < stop:
         try:
             start = os.lseek(fd, end, os.SEEK_DATA)
-            end = os.lseek(fd, start, os.SEEK_HOLE)
+            end = min(stop, os.lseek(fd, start, os.SEEK_HOLE))
         except OSError as error:
             if error.errno == errno.ENXIO:  # there is no more data
                 return

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import shutil
 import stat
-from collections.abc import Iterator
-from contextlib import suppress
+from collections import deque
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from straybit_faults.disk.protocol import MountKind, MountUse
@@ -19,7 +19,7 @@ def inspect_mount(path: Path, since: float) -> MountUse:
     """Go by the times of contents, since an entry point may change all owners at each start."""
     is_folder = path.is_dir()
     has_files = False
-    for count, status in enumerate(_statuses(path), 1):
+    for count, (_, status) in enumerate(walk(path), 1):
         is_file = stat.S_ISREG(status.st_mode)
         has_files |= is_file
         if count > MAX_INSPECTED_ENTRIES or (is_file and status.st_mtime >= since):
@@ -54,9 +54,20 @@ def remove_entry(path: Path) -> None:
         path.unlink(missing_ok=True)
 
 
-def _statuses(path: Path) -> Iterator[os.stat_result]:
-    yield path.lstat()
-    for folder, subfolders, files in os.walk(path):
-        for name in (*files, *subfolders):
-            with suppress(FileNotFoundError):  # a running node may delete anything
-                yield Path(folder, name).lstat()
+def walk(root: Path, excluded: Collection[str] = ()) -> Iterator[tuple[str, os.stat_result]]:
+    """Yield each entry with its path from the root, the least deep ones first.
+
+    The `excluded` folders are not entered. An entry that a program removes meanwhile is skipped.
+    """
+    waiting = deque([""])
+    while waiting:
+        path = waiting.popleft()
+        location = f"{root}/{path}" if path else root
+        try:
+            status = os.lstat(location)
+            yield path, status
+            if stat.S_ISDIR(status.st_mode) and path not in excluded:
+                prefix = f"{path}/" if path else ""
+                waiting += (prefix + name for name in os.listdir(location))  # noqa: PTH208 - quicker
+        except (FileNotFoundError, NotADirectoryError, PermissionError):
+            continue

@@ -3,6 +3,8 @@
 A restore never changes the snapshot, so one that was interrupted can be repeated.
 """
 
+# ruff: noqa: PTH102, PTH115, PTH123, PTH208, PTH211 - a Path takes longer than the system call
+
 from __future__ import annotations
 
 import ctypes
@@ -12,12 +14,16 @@ import shutil
 import stat
 from pathlib import Path
 
+from straybit_faults.disk.contents import copy_bytes
 from straybit_faults.disk.files import read_chunks
+from straybit_faults.disk.folders import walk
 from straybit_faults.disk.protocol import DiskError
 
 SPARE_BYTES = 256 * 10**6
 """The space that private disks must leave for the nodes."""
 STAT_BLOCK_BYTES = 512
+
+StrPath = str | Path
 
 
 class FolderSnapshot:
@@ -63,14 +69,11 @@ def bytes_to_copy(status: os.stat_result) -> int:
 
 def used_bytes(path: Path) -> int:
     """Return the space that a copy of a file or a folder takes."""
-    try:
-        status = path.lstat()
-        size = bytes_to_copy(status)
-        if stat.S_ISDIR(status.st_mode):
-            return size + sum(map(used_bytes, path.iterdir()))
-    except FileNotFoundError:  # the nodes are still running
-        return 0
-    return size // max(1, status.st_nlink)
+    size = 0
+    for _, status in walk(path):
+        links = 1 if stat.S_ISDIR(status.st_mode) else max(1, status.st_nlink)
+        size += bytes_to_copy(status) // links
+    return size
 
 
 def flush(folder: Path) -> None:
@@ -83,19 +86,31 @@ def flush(folder: Path) -> None:
         os.close(fd)
 
 
-def copy_missing(source: Path, target: Path, hard_links: dict[int, Path]) -> None:
+def copy_missing(source: StrPath, target: StrPath, hard_links: dict[int, StrPath]) -> None:
     """Create what `target` lacks. `hard_links` has the first copy of each shared inode."""
-    status = source.lstat()
+    _copy_tree(source, target, hard_links, exists=os.path.lexists(target))
+
+
+def _copy_tree(
+    source: StrPath, target: StrPath, hard_links: dict[int, StrPath], *, exists: bool
+) -> None:
+    status = os.lstat(source)
     if stat.S_ISDIR(status.st_mode):
-        target.mkdir(exist_ok=True)
-        for child in source.iterdir():
-            copy_missing(child, target / child.name, hard_links)
-    elif not os.path.lexists(target):
-        _create(source, target, hard_links)
+        if not exists:
+            os.mkdir(target)
+        present = set(os.listdir(target))
+        for name in os.listdir(source):
+            _copy_tree(f"{source}/{name}", f"{target}/{name}", hard_links, exists=name in present)
+    elif not exists and status.st_ino in hard_links:
+        os.link(hard_links[status.st_ino], target)
+    elif not exists:
+        create_entry(source, target, status)
+        if status.st_nlink > 1 and stat.S_ISREG(status.st_mode):
+            hard_links[status.st_ino] = target
     copy_metadata(source, target, status)
 
 
-def copy_metadata(source: Path, target: Path, status: os.stat_result) -> None:
+def copy_metadata(source: StrPath, target: StrPath, status: os.stat_result) -> None:
     """Copy the owner, the mode, the times and the attributes. `status` is that of `source`."""
     os.chown(target, status.st_uid, status.st_gid, follow_symlinks=False)
     for attribute in os.listxattr(target, follow_symlinks=False):
@@ -104,22 +119,15 @@ def copy_metadata(source: Path, target: Path, status: os.stat_result) -> None:
     shutil.copystat(source, target, follow_symlinks=False)
 
 
-def _create(source: Path, target: Path, hard_links: dict[int, Path]) -> None:
-    status = source.lstat()
+def create_entry(source: StrPath, target: StrPath, status: os.stat_result) -> None:
+    """Copy an entry that is no folder, without its metadata. A file gets the size in `status`."""
     if stat.S_ISLNK(status.st_mode):
-        os.symlink(os.readlink(source), target)  # noqa: PTH115, PTH211 - a Path would normalise it
+        os.symlink(os.readlink(source), target)
     elif not stat.S_ISREG(status.st_mode):
         os.mknod(target, status.st_mode, status.st_rdev)
-    elif status.st_ino in hard_links:
-        target.hardlink_to(hard_links[status.st_ino])
     else:
-        with source.open("rb") as original, target.open("xb") as copy:
-            for offset, data in read_chunks(original.fileno()):
-                copy.seek(offset)
-                copy.write(data)
-            copy.truncate(status.st_size)
-        if status.st_nlink > 1:
-            hard_links[status.st_ino] = target
+        with open(source, "rb", buffering=0) as original, open(target, "xb", buffering=0) as copy:
+            copy_bytes(original.fileno(), copy.fileno(), status.st_size)
 
 
 def _remove_different(folder: Path, saved_folder: Path) -> None:

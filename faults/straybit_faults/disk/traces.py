@@ -5,16 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from ipaddress import AddressValueError, IPv4Address, IPv4Network
-from pathlib import PurePosixPath
 
 MAX_FILE_BYTES = 256 * 1024
 """A larger file has no traces. The `nodes.conf` of a thousand Redis nodes is smaller."""
 
 PROCESS_FILE_ENDINGS = ("pid", "pidfile", "lock")
-
-HEADER_BYTES = 4
-_JVM_COUNTERS = bytes.fromhex("cafec0c0")
-"""The magic number of HotSpot's PerfData, in /tmp/hsperfdata_USER."""
 
 _ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\d)", re.ASCII)
 _PROCESS_ID = re.compile(rb"\s*[1-9]\d{0,6}\s*(?:\n|$)")
@@ -25,17 +20,9 @@ def may_have_traces(path: str, size: int) -> bool:
     return size <= MAX_FILE_BYTES and (is_named_for_process(path) or path.endswith(".conf"))
 
 
-def is_process_memory(header: bytes) -> bool:
-    """Return whether a file is the shared memory of a process, which a crash makes worthless.
-
-    Every JVM updates one twenty times a second, and so would never rest.
-    """
-    return header.startswith(_JVM_COUNTERS)
-
-
 def is_named_for_process(path: str) -> bool:
     """Return whether a file has the usual name of one that marks a running process."""
-    return PurePosixPath(path).name.lower().endswith(PROCESS_FILE_ENDINGS)
+    return path.lower().endswith(PROCESS_FILE_ENDINGS)
 
 
 def is_pid_file(path: str, content: bytes) -> bool:

@@ -236,18 +236,10 @@ def test_data_that_it_rejects_is_named_as_not_tested(project, copy_of, caplog):
     assert "unclean shutdown" in caplog.text
 
 
-def test_too_much_data_is_named_as_not_tested(project, copy_of, monkeypatch):
-    """So is a lack of room, which has the same limit. Without the reserve, nothing starts."""
-    monkeypatch.setattr(seed, "MAX_VOLUME_BYTES", 10**6)
+def test_nothing_starts_without_the_reserves(project, copy_of, monkeypatch):
+    """They are left to the original."""
     project.write({"app": service(volumes=["data:/data"])}, volumes={"data": {}}, **COPY)
     project.run("docker compose up --detach")
-    project.run(f"{EXEC} app sh -c 'head -c 2000000 /dev/urandom >/data/large'")
-    with copy_of() as host:
-        assert project.run(f"{EXEC} app ls /data") == ""
-        (gap,) = host.describe_gaps()
-    assert "not tested" in gap
-    assert f"1 MB, and most is in the volume {project.name}_data" in gap
-
     for reserve, words in (("DISK", "disk has only"), ("MEMORY", "of memory left")):
         with monkeypatch.context() as patch:
             patch.setattr(seed, f"{reserve}_RESERVE_BYTES", 10**15)

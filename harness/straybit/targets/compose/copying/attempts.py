@@ -218,6 +218,7 @@ class CopyStarter:
 
     def _find_missing_files(self, project: CopyProject) -> Iterator[Gap]:
         yield from self.seed.hidden_files
+        yield from self.seed.omitted_files
         yield from self._original.find_missed_mounts(project.wanted)
 
     def _describe_pid_files(self) -> Iterator[str]:

@@ -14,7 +14,8 @@ from straybit.backends.containers.guardian import DockerCall, Guardian
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.backends.containers.users import user_ids
 from straybit.targets.compose.copying.mounts import Part
-from straybit.targets.compose.copying.seed import Seed, SeededPart
+from straybit.targets.compose.copying.seed import Seed
+from straybit.targets.compose.copying.selection import SeededPart
 from straybit.targets.compose.copying.sources import read_only, start_copy_agent
 from straybit.targets.compose.disks.agent import AGENT
 from straybit.targets.compose.disks.volumes import mounts_of

@@ -2,20 +2,25 @@
 
 The engine's API can add files to a container, but delete none. So a file that the original has
 removed from its image is back in the copy.
+
+A file that has only been appended to gets a quick reading of its own, as `moment` describes.
+That notes its length and its digest. The next full reading cuts it there, and checks the digest.
 """
 
 from __future__ import annotations
 
 import hashlib
+import heapq
 import io
+import itertools
 import tarfile
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path, PurePosixPath
-from tempfile import TemporaryFile
-from typing import IO
+from posixpath import dirname, join, split
+from typing import IO, NamedTuple
 
 from docker import APIClient
 from requests import Response
@@ -23,82 +28,177 @@ from urllib3.exceptions import HTTPError
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
+from straybit.targets.compose.copying.fitting import NoRoomError
 from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.disks.volumes import mounts_of, point_around
 from straybit_faults.disk import traces
-from straybit_faults.disk.copy_protocol import Traces
+from straybit_faults.disk.conventions import CACHE_TAG, Disposables
+from straybit_faults.disk.copy_protocol import MAX_OMITTED_FILES, Change, PartSize, Traces
+from straybit_faults.disk.files import CHUNK_BYTES
 
 MAX_REQUESTS = 60
 """With more places than these, one export of the whole container is quicker."""
 _ENGINES_FILES = ("/sbin/docker-init", "/usr/sbin/docker-init", "/dev", "/proc", "/sys")
 
+_RACES = (EngineError, tarfile.TarError, HTTPError)
+"""The errors of a file that changes while the engine is reading it."""
+
 _Member = tuple[tarfile.TarInfo, IO[bytes] | None]
 
 
-class LayerTooLargeError(Exception):
-    """A layer holds more than it may."""
+class _Version(NamedTuple):
+    """The size of an entry, and the digest of its bytes or the target of its link."""
+
+    size: int
+    digest: str
 
 
 class LayerCopy:
-    """The layer of one container, in the archive `file`. That is whole once it has rested."""
+    """The layer of one container, in the archive `file`. That is whole once it has rested.
+
+    It lacks the `omitted` files, whose paths count from the root. For `kept`, see `Disposables`.
+    """
 
     def __init__(
-        self, engine: Engine, container: ContainerDetails, file: Path, *, max_bytes: int
+        self,
+        engine: Engine,
+        container: ContainerDetails,
+        file: Path,
+        *,
+        max_bytes: int,
+        omitted: Collection[str] = (),
+        kept: tuple[str, ...] = (),
     ) -> None:
         self._engine = engine
         self._container = container
         self._file = file
         self._max_bytes = max_bytes
+        self._omitted = omitted
+        self._disposables = Disposables(points=("",), kept=kept)
         self._points = [*mounts_of(container), *_ENGINES_FILES]
-        self._digests: dict[str, str] | None = None
+        self._versions: dict[str, _Version] | None = None
+        self._growing: set[str] = set()
+        self._rewritten: set[str] = set()
+        self._caches: list[str] = []
         self.size = 0
 
-    def update(self) -> str | None:
-        """Read it again. Return a path that has changed since the last time, or None."""
-        before, self._digests = self._digests, None
+    def __getstate__(self) -> dict[str, object]:
+        """Another process only fills copies from it."""
+        return {**vars(self), "_versions": None}
+
+    def measure(self) -> PartSize:
+        """Return its size without storing it. Raises EngineError."""
+        sizes, linked = {}, set()
+        with suppress(tarfile.TarError, HTTPError):  # `read_all` has a limit of its own
+            for member, _ in self._members():
+                sizes[member.name] = member.size
+                if member.islnk():
+                    linked.add(member.linkname)
+        names = (name for name, size in sizes.items() if size and name not in linked)
+        largest = heapq.nlargest(MAX_OMITTED_FILES, names, key=sizes.__getitem__)
+        return PartSize(size=sum(sizes.values()), largest={name: sizes[name] for name in largest})
+
+    # -- readings ----------------------------------------------------------------------------------
+
+    @property
+    def growing(self) -> list[str]:
+        """The files that have only been appended to."""
+        return sorted(self._growing)
+
+    def read_growing(self, name: str, is_strict: bool) -> Change | None:
+        """Note the length that a growing file has now."""
+        if not (self._versions and self._must_rest(name, is_strict)):
+            return None
+        before = self._versions[name]
+        with suppress(*_RACES):
+            for member, content in self._read("archive", f"/{name}"):
+                now, has_grown = _compare(member, content, before)
+                if now == before:
+                    return None
+                if has_grown:
+                    self._versions[name] = now
+                    return Change(f"/{name}", is_settled=True)
+        self._growing.discard(name)
+        return Change(f"/{name}")
+
+    def read_all(self, is_strict: bool = True) -> Change | None:
+        """Read it again, and return a change since the last time. Raises NoRoomError."""
         try:
             self._write_archive()
-        except (EngineError, tarfile.TarError, HTTPError) as error:
-            return f"a file ({error})"  # it has changed while the engine was reading it
-        self._digests = now = dict(self._digest_archive())
+        except _RACES as error:
+            return Change(f"a file ({error})")
+        before, self._versions = self._versions, dict(self._compare_archive())
+        self._growing &= self._versions.keys()
+        self._caches = [folder for folder, name in map(split, self._versions) if name == CACHE_TAG]
         if before is None:
-            return min(now, default="/")
-        return min((path for path, _ in before.items() ^ now.items()), default=None)
+            return Change("/")
+        changed = sorted({name for name, _ in before.items() ^ self._versions.items()})
+        changes = (Change(f"/{name}") for name in changed if self._must_rest(name, is_strict))
+        return next(changes, None)
+
+    def _must_rest(self, name: str, is_strict: bool) -> bool:
+        version = (self._versions or {}).get(name)
+        size = version.size if version else 0
+        return is_strict or not self._disposables.includes(name, size=size, caches=self._caches)
+
+    def _compare_archive(self) -> Iterator[tuple[str, _Version]]:
+        """Yield the version of each stored entry, and note which of them only grow."""
+        for member, content in self._stored():
+            before = (self._versions or {}).get(member.name)
+            now, has_grown = _compare(member, content, before)
+            if has_grown and member.name not in self._rewritten:
+                self._growing.add(member.name)
+            elif before and now != before:
+                self._growing.discard(member.name)
+                if now.size >= before.size:  # a log that was rotated begins anew
+                    self._rewritten.add(member.name)
+            yield member.name, now
 
     def _write_archive(self) -> None:
         self.size = 0
-        layer = read_layer(self._engine, self._container.id, skip=())
-        paths = {one for one in (*layer.files, *layer.added) if not point_around(one, self._points)}
         with tarfile.open(self._file, "w") as archive:
-            for member, content in self._members(paths, layer.added):
+            for member, content in self._members():
+                if member.name in self._omitted:
+                    continue
+                if self._versions and member.name in self._growing:
+                    _resize(member, min(member.size, self._versions[member.name].size))
                 self.size += member.size
                 if self.size > self._max_bytes:
-                    raise LayerTooLargeError
+                    raise NoRoomError
                 archive.addfile(member, content)
 
-    def _members(self, paths: Collection[str], added: Collection[str]) -> Iterator[_Member]:
+    # -- the engine --------------------------------------------------------------------------------
+
+    def _members(self) -> Iterator[_Member]:
         """The archive of a folder would also have what is mounted below it."""
+        layer = read_layer(self._engine, self._container.id, skip=())
+        mounted = _as_prefixes(self._points)
+        paths = {one for one in (*layer.files, *layer.added) if not f"{one}/".startswith(mounted)}
         around_mounts = {str(one) for point in self._points for one in PurePosixPath(point).parents}
-        whole = set(added) - around_mounts
-        roots = [path for path in sorted(paths) if str(PurePosixPath(path).parent) not in whole]
+        whole = set(layer.added) - around_mounts
+        roots = [path for path in sorted(paths) if dirname(path) not in whole]
         if len(roots) > MAX_REQUESTS:
             yield from (one for one in self._read("export", "/") if f"/{one[0].name}" in paths)
             return
         for root in roots:
-            for member in self._read("archive", root):
-                yield member
-                if root not in whole:
-                    break
+            try:
+                for member in self._read("archive", root):
+                    yield member
+                    if root not in whole:
+                        break
+            except EngineError:  # it has just been removed
+                if self._must_rest(root.removeprefix("/"), is_strict=False):
+                    raise
 
     def _read(self, kind: str, path: str) -> Iterator[_Member]:
         """Yield members with their whole paths. The SDK could not end a download early."""
-        parent = PurePosixPath(path).parent.relative_to("/")
+        parent = dirname(path).removeprefix("/")
         with self._download(kind, path) as stream, tarfile.open(fileobj=stream, mode="r|") as tar:
             for member in tar:
                 content = tar.extractfile(member) if member.isfile() else None
-                member.name = str(parent / member.name)
+                member.name = join(parent, member.name)
                 if member.islnk():
-                    member.linkname = str(parent / member.linkname)
+                    member.linkname = join(parent, member.linkname)
                 member.pax_headers = _without_paths(member.pax_headers)
                 yield member, content
 
@@ -118,18 +218,18 @@ class LayerCopy:
         with self._engine.ask(request, f"{path} cannot be read") as response:
             yield response.raw  # type: ignore[misc]
 
+    # -- the archive -------------------------------------------------------------------------------
+
     def _stored(self) -> Iterator[_Member]:
         with tarfile.open(self._file) as archive:
             for member in archive:
                 yield member, archive.extractfile(member) if member.isfile() else None
 
-    def _digest_archive(self) -> Iterator[tuple[str, str]]:
-        for member, content in self._stored():
-            yield f"/{member.name}", _digest(content) if content else member.linkname
-
     def count_files_below(self, points: Collection[str]) -> Counter[str]:
         """Count its files at each of these mount points. Empty ones are left out."""
-        paths = [f"/{member.name}" for member, _ in self._stored() if member.size]
+        below = _as_prefixes(points)
+        files = (f"/{member.name}" for member, _ in self._stored() if member.size)
+        paths = [path for path in files if f"{path}/".startswith(below)]
         return Counter(filter(None, (point_around(path, points) for path in paths)))
 
     def find_traces(self, subnets: Collection[str]) -> Traces:
@@ -154,32 +254,64 @@ class LayerCopy:
         subnets: Mapping[str, str],
     ) -> None:
         """Add the files to a container, apart from those at or below an `omitted` path."""
-        with TemporaryFile() as packed:
-            with tarfile.open(fileobj=packed, mode="w") as archive:
-                for member, stored in self._stored():
-                    path, content = f"/{member.name}", stored
-                    if content and path in address_files:
-                        moved = traces.move_addresses_in_file(content.read(), subnets)
-                        member.size, content = len(moved), io.BytesIO(moved)
-                    if not point_around(path, omitted):
-                        archive.addfile(member, content)
-                is_empty = not archive.getnames()
-            if not is_empty:
-                packed.seek(0)
-                failure = f"the files of {self._container.name} cannot be copied"
-                self._engine.ask(partial(_upload, id, packed), failure)
+        left_out = _as_prefixes(omitted)
+        members = (
+            _move_addresses(member, content, subnets)
+            if content and f"/{member.name}" in address_files
+            else (member, content)
+            for member, content in self._stored()
+            if not f"/{member.name}/".startswith(left_out)
+        )
+        if first := next(members, None):
+            archive = _pack(itertools.chain([first], members))
+            failure = f"the files of {self._container.name} cannot be copied"
+            self._engine.ask(lambda api: api.put_archive(id, "/", archive), failure)
 
 
-def _digest(content: IO[bytes]) -> str:
-    header = content.read(traces.HEADER_BYTES)
-    if traces.is_process_memory(header):
-        return ""
-    return header.hex() + hashlib.file_digest(content, "sha1").hexdigest()  # type: ignore[arg-type]
+def _move_addresses(
+    member: tarfile.TarInfo, content: IO[bytes], subnets: Mapping[str, str]
+) -> _Member:
+    moved = traces.move_addresses_in_file(content.read(), subnets)
+    _resize(member, len(moved))
+    return member, io.BytesIO(moved)
+
+
+def _pack(members: Iterable[_Member]) -> Iterator[bytes]:
+    """Yield an archive in pieces. `tarfile` would need a file as large as the layer."""
+    for member, content in members:
+        yield member.tobuf()
+        if content:
+            yield from iter(partial(content.read, CHUNK_BYTES), b"")
+        if content and (padding := -member.size % tarfile.BLOCKSIZE):
+            yield bytes(padding)
+    yield bytes(2 * tarfile.BLOCKSIZE)
+
+
+def _compare(
+    member: tarfile.TarInfo, content: IO[bytes] | None, before: _Version | None
+) -> tuple[_Version, bool]:
+    """Return the version of an entry, and whether it is the earlier one with bytes appended."""
+    if content is None:
+        return _Version(0, member.linkname), False
+    digest = hashlib.sha1()
+    has_grown = False
+    if before and before.size < member.size:
+        for offset in range(0, before.size, CHUNK_BYTES):
+            digest.update(content.read(min(CHUNK_BYTES, before.size - offset)))
+        has_grown = digest.hexdigest() == before.digest
+    while chunk := content.read(CHUNK_BYTES):
+        digest.update(chunk)
+    return _Version(member.size, digest.hexdigest()), has_grown
+
+
+def _resize(member: tarfile.TarInfo, size: int) -> None:
+    member.size = size
+    member.pax_headers = {key: one for key, one in member.pax_headers.items() if key != "size"}
+
+
+def _as_prefixes(folders: Collection[str]) -> tuple[str, ...]:
+    return tuple(f"{folder.rstrip('/')}/" for folder in folders)
 
 
 def _without_paths(headers: Mapping[str, str]) -> dict[str, str]:
     return {key: value for key, value in headers.items() if key not in ("path", "linkpath")}
-
-
-def _upload(id: str, archive: IO[bytes], api: APIClient) -> None:
-    api.put_archive(id, "/", archive)

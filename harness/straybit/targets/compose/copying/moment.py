@@ -1,37 +1,86 @@
 """Repeat the readings of some files until they are all of one moment.
 
 Each reading tells whether its files have changed since the one before. If all say no, the moment
-is when that round began. The busy ones are read first, and the others only once those have rested.
-So an application only has to rest for as long as it takes to read what it writes to.
+is when that round began. A round begins with the *quick* readings, which only look at what keeps
+changing. The *full* readings follow, and ignore what has been appended since the quick ones.
+So an application only has to rest for as long as the quick readings take.
+
+The first quick reading may even find a change, if it has found a moment for its own files.
+That is then the moment of the round, so one file may grow without any rest.
+
+Disposable files get a few rounds to be of that moment, too, since a program may keep real data
+in /tmp. After that, the readings are no longer strict, and ignore their changes.
 """
 
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
 
-Reading = Callable[[], str | None]
-"""Copies what has changed, and returns one such path. It returns None if nothing has."""
+from straybit_faults.disk.copy_protocol import Change
+
+STRICT_ROUNDS = 3
+MIN_FAILURES = 3
+"""Of one reading, after those. A large application may need all its time to show what is busy."""
+QUICK_ATTEMPTS = 10
+
+Reading = Callable[[bool], Change | None]
+"""Copies what has changed, and returns one such change. It is told whether to be strict."""
+Readings = Mapping[str, Reading]
 
 
-def await_rest(
-    readings: Mapping[str, Reading], timeout_s: float, now: Callable[[], float] = time.monotonic
-) -> dict[str, str]:
+def await_moment(
+    full: Readings,
+    list_quick: Callable[[], Readings],
+    timeout_s: float,
+    now: Callable[[], float] = time.monotonic,
+) -> dict[str, Change]:
     """Return nothing once a round has seen no change, or else the last changes by their reading.
 
-    Each must have been made once before.
+    Each full reading must have been made once before. It may add quick ones.
     """
-    busy: set[str] = set()
     deadline = now() + timeout_s
+    failures: Counter[str] = Counter()
+    changes: dict[str, Change] = {}
+    rounds = 0
     while True:
-        changes = _read({name: readings[name] for name in readings if name in busy})
-        changes = changes or _read({name: readings[name] for name in readings if name not in busy})
-        # A large application may need all that time only to show what is busy.
-        if not changes or (now() > deadline and busy.issuperset(changes)):
+        rounds += 1
+        is_strict = rounds <= STRICT_ROUNDS
+        suspects = {name: full[name] for name in full if name in changes}
+        others = {name: full[name] for name in full if name not in changes}
+        changes = (
+            _find_moment(list_quick(), is_strict)
+            or _read(suspects, is_strict)
+            or _read(others, is_strict)
+        )
+        if not is_strict:
+            failures.update(changes.keys())
+        is_hopeless = all(failures[name] >= MIN_FAILURES for name in changes)
+        if not changes or (is_hopeless and now() > deadline):
             return changes
-        busy.update(changes)
 
 
-def _read(readings: Mapping[str, Reading]) -> dict[str, str]:
-    results = {name: read() for name, read in readings.items()}
-    return {name: path for name, path in results.items() if path is not None}
+def _find_moment(quick: Readings, is_strict: bool) -> dict[str, Change]:
+    """Return nothing once the quick readings are of one moment. The last to change goes first."""
+    order = list(quick)
+    changes: dict[str, Change] = {}
+    for _ in range(QUICK_ATTEMPTS):
+        changes = _find_first_change({name: quick[name] for name in order}, is_strict)
+        if not changes or not all(change.is_settled for change in changes.values()):
+            break
+        order.sort(key=lambda name: name not in changes)
+    return changes
+
+
+def _find_first_change(quick: Readings, is_strict: bool) -> dict[str, Change]:
+    for place, (name, read) in enumerate(quick.items()):
+        change = read(is_strict)
+        if change and not (place == 0 and change.is_settled):
+            return {name: change}
+    return {}
+
+
+def _read(readings: Readings, is_strict: bool) -> dict[str, Change]:
+    results = {name: read(is_strict) for name, read in readings.items()}
+    return {name: change for name, change in results.items() if change}

@@ -5,8 +5,10 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import cached_property, partial
+
+import msgspec
 
 from straybit.backends import clean_up_on_error
 from straybit.backends.containers.containers import service_of
@@ -18,20 +20,21 @@ from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.gaps import Gap
+from straybit.targets.compose.copying.fitting import NoRoomError
 from straybit.targets.compose.copying.footprint import DISK_RESERVE_BYTES, MEMORY_RESERVE_BYTES
-from straybit.targets.compose.copying.layers import LayerCopy, LayerTooLargeError
-from straybit.targets.compose.copying.moment import Reading, await_rest
+from straybit.targets.compose.copying.layers import LayerCopy
+from straybit.targets.compose.copying.moment import Reading, await_moment
 from straybit.targets.compose.copying.mounts import MountPlan, Part, Source, list_uses
 from straybit.targets.compose.copying.original import Original
+from straybit.targets.compose.copying.selection import SeededPart, Selector
 from straybit.targets.compose.copying.sources import existing_volumes, open_sources
 from straybit.targets.compose.copying.ways_out import find_ways_out, with_borrowers
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.mounts import describe_move
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
-from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit.waiting import waiting_for
 from straybit_faults.disk import copy_protocol as protocol
-from straybit_faults.disk.copy_protocol import PartSize, Room, SourceFacts, Traces
+from straybit_faults.disk.copy_protocol import Change, Room, SourceFacts, Traces
 
 REST_TIMEOUT_S = 20.0
 REST_BEFORE_PAUSE_S = 5.0
@@ -39,17 +42,6 @@ TRANSFER_TIMEOUT_S = 300
 """Time limit for the engine to list, pack or unpack a layer."""
 
 _PAUSE_UNDO = "pause"
-
-
-@dataclass(frozen=True, kw_only=True)
-class SeededPart:
-    """A part that has the `name` in the seed. A folder with code or settings has no data."""
-
-    part: Part
-    name: str
-    size: int
-    is_data: bool
-    traces: Traces = field(default_factory=Traces)
 
 
 class Seed:
@@ -82,6 +74,8 @@ class Seed:
         """The services that no copy can have, each with the reason."""
         self.why_empty = ""
         """Why it lacks the data, if it does."""
+        self.omitted_files: list[Gap] = []
+        """A gap for each part or layer that lacks its largest files."""
         self.removal: list[FolderRemoval | Removal] = []
         self._owner = owner
         self._description = description
@@ -117,7 +111,9 @@ class Seed:
     @property
     def has_data(self) -> bool:
         """Whether a copy gets anything that an application which has never run would lack."""
-        return bool(self.layers) or any(one.is_data and one.size for one in self.parts)
+        return bool(self.layers) or any(
+            one.is_data and (one.size or one.omitted) for one in self.parts
+        )
 
     @cached_property
     def hidden_files(self) -> list[Gap]:
@@ -165,8 +161,8 @@ class Seed:
             }
             self._follow(plan(facts), missing=set(sources) - names.keys())
             existing = [part for part in self.plan.needed(self.left_out) if part.source in names]
-            self._choose([self._measure(agent, one, names[one.source]) for one in existing], agent)
             try:
+                self._select({names[part.source]: part for part in existing}, agent)
                 self._copy_one_moment(agent)
             except VolumeRefusedError as error:
                 raise TargetError(f"The application cannot be copied: {error}.") from None
@@ -189,36 +185,25 @@ class Seed:
 
     # -- what fits ---------------------------------------------------------------------------------
 
-    def _measure(self, agent: AgentProcess, part: Part, name: str) -> SeededPart:
-        writers = [use.service for use in part.uses if use.is_writable]
-        stores = filter(None, map(self.original.stores.get, writers))
-        marker = "|".join(store.data_marker for store in stores if store.data_marker)
-        request = protocol.MeasurePart(
-            name=name, excluded=part.excluded, marker=marker, max_bytes=MAX_VOLUME_BYTES
-        )
-        measured = agent.ask(request, PartSize)
-        is_volume = part.source.is_volume and bool(writers)
-        is_data = measured.has_marker or is_volume
-        return SeededPart(part=part, name=name, size=measured.size, is_data=is_data)
-
-    def _choose(self, parts: list[SeededPart], agent: AgentProcess) -> None:
-        """Take all parts and layers if they fit, and else only the folders without data that do."""
+    def _select(self, parts: Mapping[str, Part], agent: AgentProcess) -> None:
         room = agent.ask(protocol.MeasureRoom(), Room)
         self._require_reserves(room)
-        max_bytes = min(MAX_VOLUME_BYTES, (room.disk - DISK_RESERVE_BYTES) // 2)  # seed and copy
-        try:
-            self._read_layers(max_bytes - sum(one.size for one in parts))
-        except LayerTooLargeError:
-            self.layers = {}
-            self.why_empty = _explain_size(parts, max_bytes)
-            parts = sorted((one for one in parts if not one.is_data), key=lambda one: one.size)
-            while sum(one.size for one in parts) > max_bytes:
-                largest = parts.pop().part
-                if largest.is_file:
-                    raise TargetError(f"{largest} cannot be copied: {self.why_empty}.") from None
-                self.why_empty += f". The copy of {largest} is empty, too"
-        self.parts = parts
-        self.plan.with_settings = {one.part.source for one in parts if one.size and not one.is_data}
+        folder = make_folder("seed", self._owner)
+        self._plan_removal(FolderRemoval(str(folder)))
+        selector = Selector(
+            original=self.original,
+            engine=self._engine,
+            agent=agent,
+            containers=list(self._containers_with_layers()),
+            kept={service: one.keep for service, one in self._description.own_data.items()},
+            folder=folder,
+            room=room.disk - DISK_RESERVE_BYTES,
+        )
+        selection = selector.select(parts)
+        self.parts, self.layers = selection.parts, selection.layers
+        self.omitted_files, self.why_empty = selection.omitted_files, selection.why_empty
+        with_settings = (one for one in self.parts if one.size and not one.is_data)
+        self.plan.with_settings = {one.part.source for one in with_settings}
 
     def _require_reserves(self, room: Room) -> None:
         if room.disk < DISK_RESERVE_BYTES:
@@ -234,20 +219,12 @@ class Seed:
                 "your application. Give the engine more, or stop the application first."
             )
 
-    def _read_layers(self, max_bytes: int) -> None:
-        if max_bytes < 0:
-            raise LayerTooLargeError
-        folder = make_folder("seed", self._owner)
-        self._plan_removal(FolderRemoval(str(folder)))
-        for number, (name, container) in enumerate(self.original.containers.items()):
+    def _containers_with_layers(self) -> Iterator[str]:
+        for name, container in self.original.containers.items():
             has_run = container.state.status != "created"
             service = service_of(name)
             if has_run and service in self.original.wanted and service not in self.left_out:
-                file = folder / f"{number}.tar"
-                layer = LayerCopy(self._engine, container, file, max_bytes=max_bytes)
-                layer.update()
-                max_bytes -= layer.size
-                self.layers[name] = layer
+                yield name
 
     # -- one moment --------------------------------------------------------------------------------
 
@@ -255,29 +232,54 @@ class Seed:
         readings: dict[str, Reading] = {}
         for one in self.parts:
             request = protocol.MirrorPart(
-                name=one.name, excluded=one.part.excluded, reserve_bytes=DISK_RESERVE_BYTES
+                name=one.name,
+                excluded=one.part.excluded,
+                omitted=one.omitted,
+                disposables=one.disposables,
+                reserve_bytes=DISK_RESERVE_BYTES,
             )
-            read = readings[str(one.part)] = partial(agent.ask, request, str | None)  # type: ignore[arg-type]
-            read()
+            agent.do(request, size=one.size)
+            readings[one.name] = partial(_read_part, agent, one)
         for name, layer in self.layers.items():
-            readings[f"the container of {name}"] = partial(_update_layer, name, layer)
+            readings[name] = partial(_read_layer, name, layer.read_all)
+        find_moment = partial(await_moment, readings, partial(self._list_quick_readings, agent))
 
         timeout_s = REST_BEFORE_PAUSE_S if self._description.may_pause else REST_TIMEOUT_S
-        with waiting_for("a moment in which the application writes nothing", timeout_s):
-            changes = await_rest(readings, timeout_s)
+        with waiting_for("a moment in which the application's files rest", timeout_s):
+            changes = find_moment(timeout_s)
         if changes and self._description.may_pause and self.original.running:
             self._say("Pausing your containers for the last pass, because they never rest.")
             with self._pausing():
-                changes = await_rest(readings, timeout_s)
+                changes = find_moment(timeout_s)
             if changes:
-                raise TargetError(f"{_describe(changes)} Another program writes there. Stop it.")
+                raise TargetError(
+                    f"{self._describe(changes)} Another program writes there. Stop it."
+                )
         if changes:
             raise TargetError(
-                f"{_describe(changes)} A copy must be of one moment, so stop what writes there. "
+                f"{self._describe(changes)} "
+                "A copy must be of one moment, so stop what writes there. "
                 "Or let straybit pause your containers for the last pass, with `may_pause: true` "
                 "in x-straybit, or with `straybit init --may-pause`. A paused container counts as "
                 "unhealthy until its next health check."
             )
+
+    def _list_quick_readings(self, agent: AgentProcess) -> dict[str, Reading]:
+        readings: dict[str, Reading] = {"": partial(_read_busy, agent, self.size)}
+        for name, layer in self.layers.items():
+            for file in layer.growing:
+                read = partial(layer.read_growing, file)
+                readings[f"{name}:{file}"] = partial(_read_layer, name, read)
+        return readings
+
+    def _describe(self, changes: Mapping[str, Change]) -> str:
+        names = {one.name: str(one.part) for one in self.parts}
+        names |= {name: f"the container of {name}" for name in self.layers}
+        places = sorted(
+            " in ".join(filter(None, [change.path, names[change.part]]))
+            for change in changes.values()
+        )
+        return f"The application never rests: {', '.join(places[:3])} kept changing."
 
     @contextmanager
     def _pausing(self) -> Iterator[None]:
@@ -300,22 +302,22 @@ class Seed:
         self.layer_traces = {name: one.find_traces(subnets) for name, one in self.layers.items()}
 
 
-def _update_layer(name: str, layer: LayerCopy) -> str | None:
+def _read_part(agent: AgentProcess, one: SeededPart, is_strict: bool) -> Change | None:
+    return _ask_for_change(agent, protocol.ReadPart(one.name, is_strict), one.size)
+
+
+def _read_busy(agent: AgentProcess, size: int, is_strict: bool) -> Change | None:
+    return _ask_for_change(agent, protocol.ReadBusy(is_strict), size)
+
+
+def _ask_for_change(agent: AgentProcess, request: protocol.CopyRequest, size: int) -> Change | None:
+    result = agent.do(request, size=size)
+    return None if result is None else msgspec.convert(result, Change)
+
+
+def _read_layer(name: str, read: Reading, is_strict: bool) -> Change | None:
     try:
-        return layer.update()
-    except LayerTooLargeError:
-        raise VolumeRefusedError(f"the files of {name} have outgrown the limit") from None
-
-
-def _describe(changes: Mapping[str, str]) -> str:
-    places = [f"{path} in {name}" if path else name for name, path in sorted(changes.items())]
-    return f"The application never rests: {', '.join(places[:3])} kept changing."
-
-
-def _explain_size(parts: list[SeededPart], max_bytes: int) -> str:
-    limit = f"the limit of a copy, which is {format_size(max_bytes)}"
-    if max_bytes < MAX_VOLUME_BYTES:
-        limit = f"the {format_size(max_bytes)} for which the engine's disk has room"
-    if sum(one.size for one in parts) <= max_bytes:
-        return f"with the files in its containers, it is above {limit}"
-    return f"it is above {limit}, and most is in {max(parts, key=lambda one: one.size).part}"
+        change = read(is_strict)
+    except NoRoomError:
+        raise VolumeRefusedError(f"the files of {name} have outgrown the disk") from None
+    return change and msgspec.structs.replace(change, part=name)

@@ -8,6 +8,7 @@ from fnmatch import fnmatchcase
 import msgspec
 
 from straybit.targets.compose.description.errors import DescriptionError, shown
+from straybit_faults.disk.conventions import is_named
 
 EXAMPLE = "{web: {exempt: [/app/cache]}}"
 
@@ -28,11 +29,7 @@ class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def must_keep(self, path: str) -> bool:
         """Return whether `keep` names a file, or a folder around it."""
-        return any(
-            f"{path}/".startswith(f"{pattern.rstrip('/')}/")
-            or fnmatchcase(f"{path}/", f"{pattern.rstrip('/')}/*")
-            for pattern in self.keep
-        )
+        return is_named(path, self.keep)
 
     def is_exempt(self, name: str) -> bool:
         """Return whether a table may be lost."""

@@ -18,9 +18,6 @@ from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
 from straybit_faults.disk.protocol import NodeMounts
 
-MAX_VOLUME_BYTES = 5 * 10**9
-"""The limit for all volumes of a copy together."""
-
 _WILDCARD = re.compile(r"[*?\[]")
 
 

@@ -24,9 +24,9 @@ from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.own_data.census import LAYER, Census
-from straybit.targets.compose.own_data.conventions import Conventions
 from straybit.targets.compose.own_data.disposal import SAME_BYTES, Ruling
 from straybit.targets.compose.system.host import ComposeHost
+from straybit_faults.disk.conventions import Conventions
 
 
 def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks) -> SeenApplication:

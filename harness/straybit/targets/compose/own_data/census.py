@@ -11,8 +11,8 @@ from itertools import islice
 from posixpath import basename, dirname
 
 from straybit.chaos.history.own_data import Place
-from straybit.targets.compose.own_data.conventions import Conventions
 from straybit_faults.disk.census_protocol import FileStatus
+from straybit_faults.disk.conventions import Conventions
 
 LAYER = ""
 """Stands for the mount point of the container's own files."""

@@ -17,9 +17,9 @@ from itertools import groupby, islice
 
 from straybit.chaos.history.own_data import FileFate, FolderChange, Place
 from straybit.targets.compose.own_data.census import Census
-from straybit.targets.compose.own_data.conventions import Conventions, log_of
 from straybit.targets.compose.own_data.fates import Aftermath, FilesBefore
 from straybit_faults.disk.census_protocol import FileStatus
+from straybit_faults.disk.conventions import Conventions, log_of
 
 MAX_FOLDERS = 20
 """How many folders a history has for each ruling."""
