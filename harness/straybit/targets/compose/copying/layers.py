@@ -13,6 +13,7 @@ import hashlib
 import heapq
 import io
 import itertools
+import re
 import tarfile
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -28,7 +29,9 @@ from urllib3.exceptions import HTTPError
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
+from straybit.stores.facts import KnownStore
 from straybit.targets.compose.copying.fitting import NoRoomError
+from straybit.targets.compose.disks.data_folders import folder_pattern
 from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.disks.volumes import mounts_of, point_around
 from straybit_faults.disk import traces
@@ -57,6 +60,7 @@ class LayerCopy:
     """The layer of one container, in the archive `file`. That is whole once it has rested.
 
     It lacks the `omitted` files, whose paths count from the root. For `kept`, see `Disposables`.
+    The data of a known `store` is kept, too, since that may be in /tmp.
     """
 
     def __init__(
@@ -68,12 +72,15 @@ class LayerCopy:
         max_bytes: int,
         omitted: Collection[str] = (),
         kept: tuple[str, ...] = (),
+        store: KnownStore | None = None,
     ) -> None:
         self._engine = engine
         self._container = container
         self._file = file
         self._max_bytes = max_bytes
         self._omitted = omitted
+        self._kept = kept
+        self._data_folder = folder_pattern(store)
         self._disposables = Disposables(points=("",), kept=kept)
         self._points = [*mounts_of(container), *_ENGINES_FILES]
         self._versions: dict[str, _Version] | None = None
@@ -129,12 +136,20 @@ class LayerCopy:
             return Change(f"a file ({error})")
         before, self._versions = self._versions, dict(self._compare_archive())
         self._growing &= self._versions.keys()
-        self._caches = [folder for folder, name in map(split, self._versions) if name == CACHE_TAG]
+        self._find_disposables(self._versions)
         if before is None:
             return Change("/")
         changed = sorted({name for name, _ in before.items() ^ self._versions.items()})
         changes = (Change(f"/{name}") for name in changed if self._must_rest(name, is_strict))
         return next(changes, None)
+
+    def _find_disposables(self, names: Collection[str]) -> None:
+        self._caches = [folder for folder, name in map(split, names) if name == CACHE_TAG]
+        data_folders: set[str] = set()
+        if self._data_folder:
+            matches = (re.match(self._data_folder, f"/{name}") for name in names)
+            data_folders = {match[0] for match in matches if match and match[0]}
+        self._disposables = Disposables(points=("",), kept=(*self._kept, *data_folders))
 
     def _must_rest(self, name: str, is_strict: bool) -> bool:
         version = (self._versions or {}).get(name)

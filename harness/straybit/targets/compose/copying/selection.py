@@ -167,9 +167,14 @@ class Selector:
     def _open_layer(self, name: str, *, max_bytes: int, omitted: Collection[str] = ()) -> LayerCopy:
         container = self.original.containers[name]
         file = self.folder / f"{container.id}.tar"
-        kept = self.kept.get(service_of(name), ())
         return LayerCopy(
-            self.engine, container, file, max_bytes=max_bytes, omitted=omitted, kept=kept
+            self.engine,
+            container,
+            file,
+            max_bytes=max_bytes,
+            omitted=omitted,
+            kept=self.kept.get(service_of(name), ()),
+            store=self.original.stores.get(service_of(name)),
         )
 
 
