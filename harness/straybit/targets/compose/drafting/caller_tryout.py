@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from straybit.backends.clock import LIVE
@@ -43,23 +43,26 @@ class CallerTryout:
         self._use = StoreUse(neighbours, names, stores, links)
         self._choice = PageChoice(neighbours, self._use)
 
-    def run(self) -> dict[str, TriedCaller]:
-        """Try each service, and once more after a restart if attaching may have broken any."""
+    def run(self, *, silent: Collection[str]) -> dict[str, TriedCaller]:
+        """Try each service, and once more after a restart if attaching may have broken any.
+
+        The `silent` ones are known to send no requests by themselves.
+        """
         self._use.record()
-        tried = self._try_all()
+        tried = self._try_all(silent)
         names = (name for name in self._names if name not in self._choice.writers)
         if broken := list(filter(self._use.has_lost_store, names)):
             for name in broken:
                 self._services.restart_fragile(name)
             LIVE.wait_until(lambda: all(map(self._use.is_connected, broken)), RECONNECT_S)
-            tried = self._try_all()
+            tried = self._try_all(silent)
         self._services.forget_finished()
         running = {name: one for name, one in tried.items() if name in self._services.names}
         return {name: self._with_role(name, running) for name in running}
 
-    def _try_all(self) -> dict[str, TriedCaller]:
+    def _try_all(self, silent: Collection[str]) -> dict[str, TriedCaller]:
         """The ways in come first, so that their pages are the ones that reach the stores."""
-        self._use.watch(self._say)
+        self._use.watch(self._say, silent=silent)
         names = [name for name in self._names if self._services.running(name)]
         health = ContainerHealth(self._services)
         for name in filter(health.has_command, names):

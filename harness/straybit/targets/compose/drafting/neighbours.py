@@ -40,6 +40,11 @@ class Neighbours:
         """Return whether it was seen with a connection to any of some services."""
         return _has_link(self._attachment.used | self._attachment.bypassed, service, callees)
 
+    def find_silent_servers(self) -> set[str]:
+        """Return those that listen on a port, and have had no connection to another service."""
+        callers = {link.caller for link in self._attachment.used | self._attachment.bypassed}
+        return {name for name in self.names if name not in callers and self.ports_of(name)}
+
     def is_connected(self, service: str, callees: Collection[str]) -> bool:
         """Return whether it has one now."""
         return _has_link(self._attachment.proxied(), service, callees)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
+from itertools import product
 
 from straybit.backends.clock import LIVE
 from straybit.targets.compose.attach.trial_links import ComposeLinks
@@ -16,7 +17,7 @@ from straybit.targets.compose.callers.watch import PERIOD_S
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.description.callers import ANY, KINDS, SUBSCRIBE, Page
 from straybit.targets.compose.drafting.neighbours import Neighbours
-from straybit.targets.compose.drafting.page_search import TELLING_CHECKS, Period
+from straybit.targets.compose.drafting.page_search import POLL_S, TELLING_CHECKS, Period
 from straybit.targets.compose.drafting.seen import TriedStore
 from straybit.targets.compose.network.traffic import link_ends
 
@@ -83,26 +84,46 @@ class StoreUse:
 
     # -- what the services send by themselves ------------------------------------------------------
 
-    def watch(self, say: Callable[[str], None]) -> None:
+    def watch(self, say: Callable[[str], None], *, silent: Collection[str]) -> None:
         """Start anew with the kinds that succeed in each of two periods.
 
+        The second one ends once it has had all the kinds of the first, and nobody may be late.
         A library pings by itself, so that only counts as the effect of a check.
         """
         self._kinds.clear()
-        if not (names := list(filter(self._stores_of, self._names))):
+        names = list(filter(self._stores_of, self._names))
+        self._trace_healthchecks(names)
+        if not (watched := [name for name in names if name not in silent]):
             return
-        say(f"Watching the requests of {', '.join(names)} for {2 * PERIOD_S:g} s.")
+        say(f"Watching the requests of {', '.join(watched)} for up to {2 * PERIOD_S:g} s.")
         began = LIVE.now()
+        first, second = (began, began + PERIOD_S), (began + PERIOD_S, began + 2 * PERIOD_S)
+        LIVE.pause(PERIOD_S + 1.5 * SETTLE_S)
+
+        def has_seen_all() -> bool:
+            routine = self._routine_in([first, second])
+            self._kinds.update(routine)
+            return routine == self._routine_in([first]) and not any(map(self._may_be_late, watched))
+
+        LIVE.wait_until(has_seen_all, PERIOD_S, every_s=POLL_S)
+        self._busy = {name for (name, _), kinds in self._kinds.items() if kinds - {SUBSCRIBE}}
+
+    def _trace_healthchecks(self, names: Iterable[str]) -> None:
         health = ContainerHealth(self._neighbours.services)
-        LIVE.pause(2 * PERIOD_S)
         for name in filter(health.has_healthcheck, names):
             trace = self._traffic.trace(name, partial(health.failure_of, name))
             self._proofs[name].of_healthcheck = trace
-        periods = [(began, began + PERIOD_S), (began + PERIOD_S, began + 2 * PERIOD_S)]
-        for name in self._names:
-            for store in self._ways:
-                self._kinds[name, store] = self._common(name, store, periods, is_own=True) - {ANY}
-        self._busy = {name for (name, _), kinds in self._kinds.items() if kinds - {SUBSCRIBE}}
+
+    def _routine_in(self, periods: Sequence[Period]) -> dict[tuple[str, str], set[str]]:
+        return {
+            (name, store): self._common(name, store, periods, is_own=True) - {ANY}
+            for name, store in product(self._names, self._ways)
+        }
+
+    def _may_be_late(self, name: str) -> bool:
+        """Return whether a service may still be starting, or about to connect again."""
+        is_idle_worker = self.unchecked_stores(name) and not self._neighbours.ports_of(name)
+        return bool(is_idle_worker) or self.has_lost_store(name)
 
     # -- what a check causes -----------------------------------------------------------------------
 

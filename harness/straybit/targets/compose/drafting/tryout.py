@@ -86,6 +86,11 @@ class CommandTryout:
 
     # -- the other commands ------------------------------------------------------------------------
 
+    @property
+    def has_traffic(self) -> bool:
+        """Whether `send_traffic` has anything to run."""
+        return bool(self._runnable("traffic"))
+
     def send_traffic(self) -> None:
         """Run each `traffic` once."""
         commands = self._runnable("traffic")

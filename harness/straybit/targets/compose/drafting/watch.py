@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
@@ -15,6 +16,7 @@ from straybit.chaos.errors import TargetError
 from straybit.stores.roles import RoleMatch, store_in
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.callers.ports import await_servers
+from straybit.targets.compose.callers.watch import PERIOD_S
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.programs import await_first_start, guess_store
@@ -67,6 +69,7 @@ from straybit.targets.compose.session import (
 from straybit.targets.compose.system.host import ComposeHost
 
 WATCH_S = 5.0
+"""How long the nodes of a store are watched once they work together, or `traffic` is sent."""
 TRAFFIC_INTERVAL_S = 0.5
 
 
@@ -94,6 +97,7 @@ def watch_application(
     if description.copy and description.may_call:
         say(describe_reach(description.may_call))
     with (
+        ThreadPoolExecutor(1) as background,
         closing(CopyStarters()) as copies,
         behind_proxies(
             application,
@@ -110,6 +114,8 @@ def watch_application(
         services.covers_replicas = True
         if services.copy is not None:
             _show_addresses(services, say)
+        # In place, the containers may still be restarted or replaced.
+        reading = background.submit(read_original, application) if services.copy else None
         host = ComposeHost(services, session.proxies.server, seed=0)
         with closing(host.s3_endpoints):
             try:
@@ -120,7 +126,8 @@ def watch_application(
             gaps = [*services.copy.describe_limits(), *seen.gaps]
             seen = replace(seen, idle_services=list(find_idle_services(services.copy)))
             seen = replace(seen, gaps=gaps, risks=services.copy.risks)
-    return _with_backups(replace(seen, original=read_original(application)), application)
+    original = reading.result() if reading else read_original(application)
+    return _with_backups(replace(seen, original=original), application)
 
 
 def _require_agreement(application: Application) -> None:
@@ -174,6 +181,12 @@ class _Watch:
         )
         if self._disks is not None:
             self._disks.save_points = self._drivers.save_points
+        attachment = services.proxies
+        self._neighbours = (
+            Neighbours(services, attachment) if isinstance(attachment, Attachment) else None
+        )
+        self._silent: set[str] = set()
+        """The servers that have called nobody while they were watched."""
         self._drafts_stores = not (description.stores or is_described)
         self._drafts_callers = not (description.callers or is_described)
 
@@ -195,6 +208,7 @@ class _Watch:
 
     def _try_nodes(self) -> set[str]:
         """Find the nodes of known stores, and write to them. Return any that began meanwhile."""
+        began = LIVE.now()
         nodes = recognise_nodes(self._services)
         servers = self._servers()
         self._matches.update({service_of(name): node.match for name, node in nodes.items()})
@@ -202,7 +216,7 @@ class _Watch:
         self._announce_writes()
         self._tryout.try_data()
         self._await_stores()
-        self._watch_traffic()
+        self._watch_traffic(since=began)
         self._services.list_processes()
         return self._servers() - servers
 
@@ -220,10 +234,7 @@ class _Watch:
         known = known_clusters(self._matches, links)
         for cluster in known:
             self._tryout.try_cluster(cluster)
-        attachment = self._services.proxies
-        neighbours = (
-            Neighbours(self._services, attachment) if isinstance(attachment, Attachment) else None
-        )
+        neighbours = self._neighbours
         stores = self._try_stores(known)
         if neighbours and self._drafts_stores:
             stores = [self._drivers.try_proxies(store, neighbours) for store in stores]
@@ -257,10 +268,18 @@ class _Watch:
         return self._with_data(seen)
 
     def _with_data(self, seen: SeenApplication) -> SeenApplication:
-        names = sorted(self._services.names)
-        unmounted = list_unmounted(self._services, names, self._drivers.save_points())
-        folders = [(name, one.path) for name, own in unmounted.items() for one in own]
-        seen = replace(seen, unmounted=folders)
+        """The survey replaces no container of a store, so those are listed meanwhile."""
+        services = self._services
+        stores = sorted(filter(services.known_store, services.names))
+        with ThreadPoolExecutor(1) as background:
+            listing = background.submit(
+                list_unmounted, services, stores, self._drivers.save_points()
+            )
+            seen = self._survey_data(seen)
+        folders = [(name, one.path) for name, own in listing.result().items() for one in own]
+        return replace(seen, unmounted=folders)
+
+    def _survey_data(self, seen: SeenApplication) -> SeenApplication:
         if self._disks is None:
             return seen
         self._say("Looking for the application's data.")
@@ -287,13 +306,22 @@ class _Watch:
         if self._description.commands["traffic"]:
             self._say("Running your own `traffic`, to see its messages.")
 
-    def _watch_traffic(self) -> None:
-        self._say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
-        deadline = LIVE.now() + WATCH_S
-        while LIVE.now() < deadline:
+    def _watch_traffic(self, *, since: float) -> None:
+        """The proxies have recorded all along, so the time of the tryouts counts."""
+        nodes = Counter(
+            store.name for store in map(self._services.known_store, self._services.names) if store
+        )
+        has_peers = any(count > 1 for count in nodes.values())
+        min_s = WATCH_S if has_peers or self._tryout.has_traffic else 0.0
+        deadline = max(since + PERIOD_S, LIVE.now() + min_s)
+        self._say("Watching for a few seconds, then sending `GET /` to each published port.")
+        self._tryout.send_traffic()
+        while (left_s := deadline - LIVE.now()) > 0:
+            LIVE.pause(min(left_s, TRAFFIC_INTERVAL_S))
             self._tryout.send_traffic()
-            LIVE.pause(TRAFFIC_INTERVAL_S)
         self._services.forget_finished()
+        if self._neighbours:
+            self._silent = self._neighbours.find_silent_servers()
         for service in sorted(self._matches.keys() - self._images().keys()):
             raise TargetError(
                 f"{service} has exited without any fault. If attaching has disturbed its start, "
@@ -353,7 +381,8 @@ class _Watch:
             names := [one for one in neighbours.names if one not in nodes]
         ):
             links = self._host.links
-            callers = CallerTryout(neighbours, names, working, links=links, say=self._say).run()
+            tryout = CallerTryout(neighbours, names, working, links=links, say=self._say)
+            callers = tryout.run(silent=self._silent)
         return replace(seen, callers=callers, callees={link.callee for link in neighbours.links()})
 
     def _with_policy(self) -> set[str]:
