@@ -95,12 +95,21 @@ class PageClient:
         if not over_tls and _find_upgrade(page, answer):
             return True
         if (beside := site.beside(page)) is None:
-            return answer.is_plain_not_found
+            return answer.is_plain_not_found or self._is_dashboard(container, page.port)
         try:
             unrouted = self._send(container, beside, over_tls=over_tls)
         except OSError:
             return False
         return not (unrouted.is_throttled or PageBaseline(answer, answer).describe_change(unrouted))
+
+    def _is_dashboard(self, container: str, port: int) -> bool:
+        """Return whether this is the port of Traefik's own API, which has no other routes."""
+        with suppress(OSError):
+            version = self._send(
+                container, Page(port, "/api/version"), over_tls=False, reads_json=True
+            )
+            return '"Codename"' in version.body
+        return False
 
     # -- ports and connections ---------------------------------------------------------------------
 

@@ -194,9 +194,9 @@ class PageSearch:
         return is_inside and is_in_time and not has_secret and page not in self._asked
 
     def _visit_all(self, pages: Iterable[Page]) -> Iterator[Visit]:
-        waiting = filter(self._may_ask, dict.fromkeys(pages))
-        while batch := list(islice(waiting, PAGES_AT_ONCE)):
-            visits = [visit for page in batch if (visit := self._visit(page))]
+        waiting = filter(self._may_ask, pages)
+        answering = filter(None, map(self._visit, waiting))
+        while visits := list(islice(answering, PAGES_AT_ONCE)):
             for visit in visits:
                 self._note_leads(visit)
             yield from visits

@@ -144,6 +144,16 @@ def test_what_a_proxy_answers_by_itself_is_no_page(front, answer):
     assert not list(PageSearch(PageClient(front), "front", front=SHOP, ports=[80]).walk())
 
 
+def test_the_dashboard_is_not_behind_a_route_for_everything(front):
+    """No other host or path could show that."""
+    front.route("PathPrefix(`/`)")
+    pages = {"/": as_html("<title>Traefik</title>")}
+    front.serve(pages)
+    assert front.walk() == ["/"]
+    pages["/api/version"] = as_json({"Version": "3.7.1", "Codename": "langres"})
+    assert not front.walk()
+
+
 def test_a_walk_stays_below_the_prefix_of_its_route(front):
     """The page that another service shows for every path does not count."""
     front.route("PathPrefix(`/api`)")
