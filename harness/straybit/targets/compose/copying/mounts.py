@@ -15,11 +15,11 @@ from pathlib import PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
 from straybit.backends.containers.containers import service_of
-from straybit.backends.containers.details import ContainerDetails, Mount
+from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.copying.hooks import with_hooks
-from straybit.targets.compose.copying.view.sockets import mounts_engine, socket_points
+from straybit.targets.compose.copying.view.sockets import mounts_engine
 from straybit.targets.compose.copying.ways_out import find_users_of_drivers
 from straybit.targets.compose.description.links import Model
 from straybit_faults.disk.copy_protocol import SourceFacts
@@ -101,26 +101,6 @@ def _use_of(service: str, mount: Model, source: Source) -> Use:
         key=mount["source"] if mount["type"] == "volume" else "",
         is_private=(mount.get("bind") or {}).get("selinux") == "Z",
     )
-
-
-def find_other_mounts(service: Model, model: Model, container: ContainerDetails) -> Iterator[Mount]:
-    """Yield the mounts to which a container writes, and that the compose file no longer has."""
-    mounts = service.get("volumes") or ()
-    declared = {_point_of(one): one for one in mounts}
-    for mount in () if service.get("volumes_from") else container.mounts:
-        is_lasting = mount.type == "bind" or not ANONYMOUS_NAME.fullmatch(mount.name)
-        if not (mount.is_writable and mount.type in ("bind", "volume") and is_lasting):
-            continue
-        if mount.destination in socket_points(service):
-            continue
-        entry = declared.get(mount.destination.rstrip("/"), {})
-        if entry.get("type") == "bind":  # Docker Desktop gives the path a prefix
-            is_same = mount.source.rstrip("/").endswith(_path(entry["source"]).name)
-        else:
-            volume = (model.get("volumes") or {}).get(entry.get("source"), {})
-            is_same = volume.get("name") == mount.name
-        if not is_same:
-            yield mount
 
 
 def _anonymous_uses(name: str, container: ContainerDetails) -> Iterator[Use]:

@@ -27,7 +27,7 @@ from straybit.targets.compose.copying.moment import Reading, await_moment
 from straybit.targets.compose.copying.mounts import MountPlan, Part, Source, list_uses
 from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.selection import SeededPart, Selector
-from straybit.targets.compose.copying.sources import existing_volumes, open_sources
+from straybit.targets.compose.copying.sources import existing_sources, open_sources
 from straybit.targets.compose.copying.ways_out import find_ways_out, with_borrowers
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.mounts import describe_move
@@ -136,7 +136,7 @@ class Seed:
         original = self.original
         uses = list_uses(original.model, original.containers)
         sources = list(dict.fromkeys(use.source for use in uses))
-        candidates = existing_volumes(self._engine, sources)
+        candidates = existing_sources(self._engine, sources)
         plan = partial(
             MountPlan,
             original.model,

@@ -32,7 +32,7 @@ def read_only(source: Source, name: str) -> str:
     return read_only_folder(source.name, name)
 
 
-def existing_volumes(engine: Engine, sources: Collection[Source]) -> list[Source]:
+def existing_sources(engine: Engine, sources: Collection[Source]) -> list[Source]:
     """Leave out the volumes and folders that the engine would create for a mount."""
     volumes = list_volumes(engine)
     info = engine.info()

@@ -7,7 +7,8 @@ import pytest
 
 from straybit.backends.containers.details import parse_details
 from straybit.targets.compose.copying.model import CopyModel, Seal, ServiceFacts
-from straybit.targets.compose.copying.mounts import MountPlan, find_other_mounts, list_uses
+from straybit.targets.compose.copying.mounts import MountPlan, list_uses
+from straybit.targets.compose.copying.other_mounts import find_other_mounts
 from straybit.targets.compose.copying.separation import Belongings
 from straybit.targets.compose.copying.view.appearance import Appearance
 from straybit.targets.compose.copying.view.refused import choose_left_out
