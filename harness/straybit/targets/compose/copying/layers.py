@@ -16,8 +16,8 @@ import itertools
 import re
 import tarfile
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Collection, Generator, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path, PurePosixPath
 from posixpath import dirname, join, split
@@ -29,6 +29,7 @@ from urllib3.exceptions import HTTPError
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.files import follow_links
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.copying.fitting import NoRoomError
 from straybit.targets.compose.disks.data_folders import folder_pattern
@@ -82,7 +83,9 @@ class LayerCopy:
         self._kept = kept
         self._data_folder = folder_pattern(store)
         self._disposables = Disposables(points=("",), kept=kept)
-        self._points = [*mounts_of(container), *_ENGINES_FILES]
+        points = mounts_of(container)
+        self._points = [*points, *follow_links(engine, container.id, points), *_ENGINES_FILES]
+        self._old_folders: dict[str, tarfile.TarInfo] = {}
         self._versions: dict[str, _Version] | None = None
         self._growing: set[str] = set()
         self._rewritten: set[str] = set()
@@ -192,9 +195,12 @@ class LayerCopy:
         around_mounts = {str(one) for point in self._points for one in PurePosixPath(point).parents}
         whole = set(layer.added) - around_mounts
         roots = [path for path in sorted(paths) if dirname(path) not in whole]
+        old_folders = sorted(one for one in layer.old_folders if not f"{one}/".startswith(mounted))
         if len(roots) > MAX_REQUESTS:
+            paths.update(old_folders)
             yield from (one for one in self._read("export", "/") if f"/{one[0].name}" in paths)
             return
+        yield from ((self._read_old_folder(path), None) for path in old_folders)
         for root in roots:
             try:
                 for member in self._read("archive", root):
@@ -205,7 +211,14 @@ class LayerCopy:
                 if self._must_rest(root.removeprefix("/"), is_strict=False):
                     raise
 
-    def _read(self, kind: str, path: str) -> Iterator[_Member]:
+    def _read_old_folder(self, path: str) -> tarfile.TarInfo:
+        """Return the owner and the mode of a folder of the image, as they were at first sight."""
+        if path not in self._old_folders:
+            with closing(self._read("archive", path)) as members:
+                self._old_folders[path], _ = next(members)
+        return self._old_folders[path]
+
+    def _read(self, kind: str, path: str) -> Generator[_Member]:
         """Yield members with their whole paths. The SDK could not end a download early."""
         parent = dirname(path).removeprefix("/")
         with self._download(kind, path) as stream, tarfile.open(fileobj=stream, mode="r|") as tar:
