@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from functools import partial
 from typing import Any
@@ -13,6 +14,24 @@ from straybit.backends.containers.guardian import Creation, Guardian
 
 INHERITED_HOST_NAME = "straybit.inherited-host-name"
 """The label of a container whose host name the engine has generated for another one."""
+_ID = re.compile(r"[0-9a-f]{64}")
+
+
+def inspect_with_network_names(id: str, api: APIClient) -> dict[str, Any]:
+    """Return what the engine says about a container, with a name for each of its networks.
+
+    Compose 2.26 refers to an external network by its id, and all networks of a copy are external.
+    """
+
+    def name_of(network: str) -> str:
+        return str(api.inspect_network(network)["Name"]) if _ID.fullmatch(network) else network
+
+    container: dict[str, Any] = api.inspect_container(id)
+    config, settings = container["HostConfig"], container["NetworkSettings"]
+    config["NetworkMode"] = name_of(config["NetworkMode"])
+    places = settings["Networks"] or {}
+    settings["Networks"] = {name_of(network): place for network, place in places.items()}
+    return container
 
 
 def create_container(engine: Engine, guardian: Guardian, name: str, body: Mapping[str, Any]) -> str:

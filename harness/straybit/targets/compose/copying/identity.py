@@ -16,7 +16,11 @@ from typing import Any
 from docker import APIClient
 
 from straybit.backends.containers.guardian import Guardian
-from straybit.targets.compose.containers.creation import INHERITED_HOST_NAME, create_container
+from straybit.targets.compose.containers.creation import (
+    INHERITED_HOST_NAME,
+    create_container,
+    inspect_with_network_names,
+)
 from straybit.targets.compose.containers.group import ContainerGroup
 
 
@@ -39,7 +43,9 @@ def give_identities(
     """Replace these containers, and those that refer to them. None may have started."""
     engine = application.engine
     ids = {name: summary.id for name, summary in application.by_name().items()}
-    containers = {name: engine.ask(partial(_inspect, id), name) for name, id in ids.items()}
+    containers = {
+        name: engine.ask(partial(inspect_with_network_names, id), name) for name, id in ids.items()
+    }
     replaced: list[str] = []
     for name in sorted(containers, key=lambda name: containers[name]["Created"]):
         settings = json.dumps(containers[name]["HostConfig"])
@@ -76,11 +82,6 @@ def _request(old: Mapping[str, Any], identity: Identity) -> dict[str, Any]:
         places[network] = kept
     networking = {"EndpointsConfig": places}
     return config | {"HostConfig": old["HostConfig"], "NetworkingConfig": networking}
-
-
-def _inspect(id: str, api: APIClient) -> Mapping[str, Any]:
-    reply: Mapping[str, Any] = api.inspect_container(id)
-    return reply
 
 
 def _remove(id: str, api: APIClient) -> None:

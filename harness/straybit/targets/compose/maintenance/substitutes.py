@@ -12,7 +12,10 @@ from typing import Any
 from docker import APIClient
 
 from straybit.backends.containers.engine import Engine
-from straybit.targets.compose.containers.creation import create_container
+from straybit.targets.compose.containers.creation import (
+    create_container,
+    inspect_with_network_names,
+)
 from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.copy_disks import CopyDisks
@@ -36,7 +39,7 @@ def create_substitute(
     `adjust` can change the request that creates it.
     `files_from` is another container that has its `configs` and `secrets`.
     """
-    old = engine.ask(lambda api: api.inspect_container(id), "a container cannot be inspected")
+    old = engine.ask(partial(inspect_with_network_names, id), "a container cannot be inspected")
     old_image = inspect_image(engine, old["Image"])
     body = settings.own_config(old, old_image, service)
     labels = {SUBSTITUTES: old["Name"].lstrip("/"), **body["Labels"], **disks.labels}
