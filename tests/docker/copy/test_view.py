@@ -51,10 +51,11 @@ def ask_engine(project, service, *request):
 
 
 def assert_original_saw_no_copy(project):
-    """Read each configuration that the original's Traefik has had from its log."""
-    log = map(json.loads, docker("logs", f"{project.name}-proxy-1").splitlines())
+    """The original's Traefik logs each configuration, and each container that it cannot route."""
+    log = list(map(json.loads, docker("logs", f"{project.name}-proxy-1").splitlines()))
+    complaints = [line for line in log if line["level"] != "debug"]
     configurations = [line["config"].get("http", {}) for line in log if "config" in line]
-    assert f"{project.name}-copy" not in json.dumps(configurations)
+    assert f"{project.name}-copy" not in json.dumps([configurations, complaints])
 
     shops = filter(None, (one.get("services", {}).get(project.name) for one in configurations))
     backends = {server["url"] for shop in shops for server in shop["loadBalancer"]["servers"]}
