@@ -105,7 +105,7 @@ def test_each_key_works_in_the_copy_and_leads_to_nothing_of_the_original(project
     policy = inspect(project, "app")["HostConfig"]["RestartPolicy"]
 
     with copy_of() as host:
-        assert not host.describe_gaps()
+        assert not host.services.copy.gaps
         assert read_everywhere(project) == ["mine"] * 9
         assert project.run(f"{EXEC} app printenv FROM_BASE") == "yes\n"
         assert project.run(f"{EXEC} web printenv TITLE") == "shop\n"

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Network, collapse_addresses, ip_network
 from typing import Any
 
-_DEFAULT_POOLS = (
+_DEFAULT_POOLS: Iterable[Mapping[str, Any]] = (
     *({"Base": f"172.{number}.0.0/16", "Size": 16} for number in range(17, 32)),
     {"Base": "192.168.0.0/16", "Size": 20},
 )
