@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import ComposeCall
 from straybit.chaos.gaps import Gap
 from straybit.targets.compose.containers.application import PROJECT, Application
+from straybit.targets.compose.containers.creation import inspect_with_network_names
 from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
 
@@ -114,7 +116,7 @@ class ApplicationCopy(Application):
         """See ContainerGroup."""
         if id in self._separate_ids:
             return
-        container = self.engine.ask(lambda api: api.inspect_container(id), "it is gone")
+        container = self.engine.ask(partial(inspect_with_network_names, id), "it is gone")
         ids = [summary.id for summary in self.members()]
         for breach in self._find_breaches(container, ids):
             raise EngineError(
