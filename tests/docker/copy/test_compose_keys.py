@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from outside import docker
+from outside import docker, leftovers
 
 from straybit.backends.clock import LIVE
 
@@ -145,6 +145,31 @@ def test_the_faults_of_a_whole_application_work_with_these_keys(project):
     (project.folder / "test_it.py").write_text(TRIALS)
     assert "1 passed" in project.run("pytest -n 0 --straybit-target=compose.yaml")
     assert read_everywhere(project) == ["mine"] * 9
+
+
+WITHOUT_VOLUMES = """
+import subprocess
+
+def run(command):
+    return subprocess.check_output(f"docker compose {command}", shell=True, text=True)
+
+def test_down(cluster):
+    run("down --volumes --timeout=0")
+    run("up --wait sidecar")
+    files = run("exec -T sidecar find /data /device /state -type f")
+    assert files.split() == ["/device/inner/f", "/state/f"]
+    run("exec -T sidecar mkdir /data/inner")
+    run("up --wait")
+"""
+
+
+def test_down_with_volumes_empties_only_what_it_would_remove(project):
+    """The copy's volumes are on private disks, which the engine cannot remove."""
+    start_original(project)
+    (project.folder / "test_it.py").write_text(WITHOUT_VOLUMES)
+    assert "1 passed" in project.run("pytest -n 0 --straybit-target=compose.yaml")
+    assert read_everywhere(project) == ["mine"] * 9
+    assert not leftovers(project)
 
 
 def test_a_source_may_be_a_link_out_of_a_mounted_folder(project, copy_of, tmp_path_factory):

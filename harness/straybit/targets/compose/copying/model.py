@@ -129,13 +129,21 @@ class CopyModel:
         used = {one["source"] for one in mounts if one["type"] == "volume" and one.get("source")}
         volumes: dict[str, Any] = {}
         for key in sorted(used):
-            if key not in self.volumes:
+            if key in self.volumes:
+                volumes[key] = self._own_volume(key, declared.get(key))
+            else:
                 volumes[key] = {"name": declared[key]["name"], "external": True}
-                continue
-            volumes[key] = {"name": self.volumes[key]}
-            if is_in_memory(declared.get(key, {})):
-                volumes[key]["driver_opts"] = declared[key]["driver_opts"]
         return volumes
+
+    def _own_volume(self, key: str, old: Model | None) -> dict[str, Any]:
+        """`down --volumes` must keep what it keeps of the original, such as a mounted folder."""
+        labels = {label: _escaped(value) for label, value in self.seal.labels.items()}
+        removable = {"name": self.volumes[key], "labels": labels}
+        if old and is_in_memory(old):
+            return {**removable, "driver_opts": old["driver_opts"]}
+        if old is None or old.get("external") or old.get("driver_opts"):
+            return {"name": self.volumes[key], "external": True}
+        return removable
 
     def _service(self, name: str) -> dict[str, Any]:
         facts = self.facts[name]

@@ -12,6 +12,7 @@ from straybit.backends.containers.containers import ONE_OFF
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary, Mount
 from straybit.backends.containers.engine import Engine
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.backends.containers.owner import RUN
 from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
@@ -106,6 +107,8 @@ def _describe_foreign(volume: Mapping[str, Any], application: ContainerGroup) ->
     """Return what a volume is, or "" if it is a plain one of this application."""
     if volume["Driver"] != "local" or volume.get("Options"):
         return "a volume with a driver or options, and so may be a folder of the host or a share"
+    if RUN in (volume.get("Labels") or {}):  # straybit has made it for a copy
+        return ""
     declarations = (application.model.get("volumes") or {}).values()
     declared = [entry for entry in declarations if entry.get("name") == volume["Name"]]
     if not declared and ANONYMOUS_NAME.fullmatch(volume["Name"]):

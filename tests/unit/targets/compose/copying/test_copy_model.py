@@ -66,7 +66,9 @@ def sources_of(model, service):
 def test_every_written_volume_becomes_a_plain_new_one(declared):
     """Its name or its options would lead to the original's."""
     model = copy_of({"db": {"volumes": [volume("data", "/data")]}}, volumes={"data": declared})
-    assert model["volumes"] == {"data": {"name": "copy_data"}}
+    outlasts_down = declared != {"name": "shop_data"}
+    settings = {"external": True} if outlasts_down else {"labels": {}}
+    assert model["volumes"] == {"data": {"name": "copy_data", **settings}}
 
 
 def test_a_volume_that_nobody_writes_is_shared_but_not_owned():

@@ -27,6 +27,10 @@ from straybit.targets.compose.copying.guard.rules import Request
 CHUNK_BYTES = 256 * 1024
 POLL_INTERVAL_S = 0.1
 
+_ONLY_EMPTIED = b"/_data: device or resource busy"
+"""The engine has deleted all files of a volume, but not its folder, which is a private disk."""
+_REMOVED = b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n"
+
 ExplainRefusal = Callable[[Request, bytes], str]
 
 
@@ -79,7 +83,7 @@ class _Handler(BaseHTTPRequestHandler):
         if refusal:
             self._refuse(refusal)
         else:
-            self._pass_on(body)
+            self._pass_on(request, body)
 
     def _refuse(self, message: str) -> None:
         reply = json.dumps({"message": message}).encode()
@@ -92,12 +96,16 @@ class _Handler(BaseHTTPRequestHandler):
         while self.rfile.read(CHUNK_BYTES):  # a client reads the reply only after its upload
             pass
 
-    def _pass_on(self, body: bytes) -> None:
+    def _pass_on(self, request: Request, body: bytes) -> None:
         # Even a request for an upgrade must be the last one, since the engine may decline that.
         self.headers["Connection"] = "close"
         lines = [self.requestline, *(f"{name}: {value}" for name, value in self.headers.items())]
         with _connect(self.server.host) as engine, engine.makefile("rb") as replies:
             engine.sendall("\r\n".join([*lines, "", ""]).encode("latin-1") + body)
+            if request.removes_volume_of_copy:  # to the next `up`, an empty one is as good as new
+                reply = replies.read()
+                self.wfile.write(_REMOVED if _ONLY_EMPTIED in reply else reply)
+                return
             upload = threading.Thread(target=_copy, args=(self.rfile, engine), daemon=True)
             upload.start()
             _copy(replies, self.connection)

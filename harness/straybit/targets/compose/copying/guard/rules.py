@@ -19,6 +19,7 @@ Json = Mapping[str, Any]
 
 _VERSION = re.compile(r"^/v[\d.]+(?=/)")
 _WITH_SETTINGS = re.compile(r"/(containers|volumes|networks)/create|/networks/.+/(dis)?connect")
+_VOLUME_OF_COPY = re.compile(r"/volumes/[^/]+-copy-[0-9a-f]{6}_[^/]+")
 _BUILDS = ("/build", "/grpc", "/session", "/images/load")
 _REGISTRY = re.compile(r"^(index\.)?docker\.io/(library/)?")
 
@@ -41,6 +42,11 @@ class Request:
     def has_settings(self) -> bool:
         """Whether its body is JSON that may name something of the original."""
         return bool(_WITH_SETTINGS.fullmatch(self.path))
+
+    @property
+    def removes_volume_of_copy(self) -> bool:
+        """Whether it removes a named volume of a copy, as `down --volumes` does."""
+        return self.method == "DELETE" and bool(_VOLUME_OF_COPY.fullmatch(self.path))
 
 
 @dataclass(frozen=True, kw_only=True)
