@@ -50,17 +50,18 @@ def test_it_has_the_service_of_a_profile_and_the_secrets_from_variables(project,
     project.run("docker compose --profile=cpu down --timeout=0")
 
 
-def test_it_keeps_mounts_behind_links_and_the_owners_of_folders(project, copy_of):
-    """/lib and /var/run are links. /srv is a folder of the image."""
+@pytest.mark.parametrize("run", ["/run", "/var/run"])
+def test_it_keeps_mounts_behind_links_and_the_owners_of_folders(project, copy_of, run):
+    """/lib is a relative link, and /var/run an absolute one. /srv is a folder of the image."""
     (project.folder / "app.conf").write_text("name = shop\n")
-    mounts = ["./app.conf:/lib/app.conf:ro", "data:/var/run/shop/data"]
+    mounts = ["./app.conf:/lib/app.conf:ro", f"data:{run}/shop/data", f"{run}/anonymous"]
     project.write({"app": service(volumes=mounts)}, volumes={"data": {}}, **COPY)
     project.run("docker compose up --detach")
-    files = "/srv/f /run/shop/f /run/shop/data/f"
+    files = "/srv/f /run/shop/f /run/shop/data/f /run/anonymous/f"
     project.run(f"{EXEC} app sh -c 'echo mine | tee {files}; chown 7 /srv; chmod 750 /srv'")
 
     with copy_of():
         assert (
-            project.run(f"{EXEC} app cat /lib/app.conf {files}") == "name = shop\n" + "mine\n" * 3
+            project.run(f"{EXEC} app cat /lib/app.conf {files}") == "name = shop\n" + "mine\n" * 4
         )
         assert project.run(f"{EXEC} app stat -c '%u %a' /srv") == "7 750\n"

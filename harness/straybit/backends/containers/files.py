@@ -5,10 +5,12 @@ from __future__ import annotations
 import base64
 import json
 import tarfile
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Callable, Iterable
 from functools import cache, partial
 from io import BytesIO
 from pathlib import PurePosixPath
+from posixpath import join, normpath
 from typing import Any
 
 from docker import APIClient
@@ -56,22 +58,33 @@ def is_folder(engine: Engine, container_id: str, path: str) -> bool:
     return bool(_read_status(engine, container_id, path).get("mode", 0) & _FOLDER_BIT)
 
 
-def follow_links(engine: Engine, container_id: str, paths: Iterable[str]) -> set[str]:
-    """Return where some paths of a container lead, as /lib/x to /usr/lib/x. Raises EngineError."""
+def follow_links(engine: Engine, container_id: str, paths: Iterable[str]) -> dict[str, str]:
+    """Return where each path of a container leads, as /lib/x to /usr/lib/x. Raises EngineError."""
 
     @cache
-    def resolve(path: PurePosixPath) -> PurePosixPath:
-        if path == path.parent:
-            return path
-        entry = resolve(path.parent) / path.name
-        target = _read_status(engine, container_id, str(entry)).get("linkTarget")
-        return PurePosixPath(target or entry)
+    def read_link(path: str) -> str | None:
+        return _read_status(engine, container_id, path).get("linkTarget")
 
-    return {str(resolve(PurePosixPath(path))) for path in paths}
+    return {path: resolve_path(path, read_link) for path in paths}
+
+
+def resolve_path(path: str, read_link: Callable[[str], str | None]) -> str:
+    """Return an absolute path without links. `read_link` returns the target of a link."""
+    resolved, names = "/", deque(path.split("/"))
+    links_left = MAX_LINKS
+    while names:
+        entry = normpath(join(resolved, names.popleft()))
+        if entry != resolved and links_left and (target := read_link(entry)):
+            links_left -= 1
+            names.extendleft(reversed(target.split("/")))
+            resolved = "/" if target.startswith("/") else resolved
+        else:
+            resolved = entry
+    return resolved
 
 
 def _read_status(engine: Engine, container_id: str, path: str) -> dict[str, Any]:
-    """Return nothing if the path is missing. The target of a link is a real, absolute path."""
+    """Return nothing if the path is missing, or the engine refuses."""
 
     def ask(api: APIClient) -> str:
         url = f"{api.base_url}/v{api.api_version}/containers/{container_id}/archive"

@@ -72,7 +72,9 @@ class Filling:
         anonymous = {}
         for one in self._parts:
             for use in one.part.uses:
-                volume = mounts.get(use.container, {}).get(use.point) or ""
+                own = mounts.get(use.container, {})
+                real_point = self.seed.moved_points(use.service).get(use.point, use.point)
+                volume = own.get(use.point) or own.get(real_point) or ""
                 if ANONYMOUS_NAME.fullmatch(volume):
                     anonymous[volume] = one
                     break

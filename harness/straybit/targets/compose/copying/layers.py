@@ -16,21 +16,19 @@ import itertools
 import re
 import tarfile
 from collections import Counter
-from collections.abc import Collection, Generator, Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path, PurePosixPath
-from posixpath import dirname, join, split
+from posixpath import dirname, split
 from typing import IO, NamedTuple
 
-from docker import APIClient
-from requests import Response
 from urllib3.exceptions import HTTPError
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
-from straybit.backends.containers.files import follow_links
 from straybit.stores.facts import KnownStore
+from straybit.targets.compose.copying.archives import ContainerArchives, Member
 from straybit.targets.compose.copying.fitting import NoRoomError
 from straybit.targets.compose.disks.data_folders import folder_pattern
 from straybit.targets.compose.disks.layer import read_layer
@@ -46,8 +44,6 @@ _ENGINES_FILES = ("/sbin/docker-init", "/usr/sbin/docker-init", "/dev", "/proc",
 
 _RACES = (EngineError, tarfile.TarError, HTTPError)
 """The errors of a file that changes while the engine is reading it."""
-
-_Member = tuple[tarfile.TarInfo, IO[bytes] | None]
 
 
 class _Version(NamedTuple):
@@ -83,8 +79,11 @@ class LayerCopy:
         self._kept = kept
         self._data_folder = folder_pattern(store)
         self._disposables = Disposables(points=("",), kept=kept)
-        points = mounts_of(container)
-        self._points = [*points, *follow_links(engine, container.id, points), *_ENGINES_FILES]
+        self._archives = ContainerArchives(engine, container.id)
+        real_points = self._archives.find_real_paths(mounts_of(container))
+        self._points = [*real_points, *real_points.values(), *_ENGINES_FILES]
+        self.moved_points = real_points if self._archives.must_export else {}
+        """The paths at which a copy must have the mounts, so that it can take the files."""
         self._old_folders: dict[str, tarfile.TarInfo] = {}
         self._versions: dict[str, _Version] | None = None
         self._growing: set[str] = set()
@@ -121,7 +120,7 @@ class LayerCopy:
             return None
         before = self._versions[name]
         with suppress(*_RACES):
-            for member, content in self._read("archive", f"/{name}"):
+            for member, content in self._archives.read(f"/{name}"):
                 now, has_grown = _compare(member, content, before)
                 if now == before:
                     return None
@@ -187,7 +186,7 @@ class LayerCopy:
 
     # -- the engine --------------------------------------------------------------------------------
 
-    def _members(self) -> Iterator[_Member]:
+    def _members(self) -> Iterator[Member]:
         """The archive of a folder would also have what is mounted below it."""
         layer = read_layer(self._engine, self._container.id, skip=())
         mounted = _as_prefixes(self._points)
@@ -196,14 +195,14 @@ class LayerCopy:
         whole = set(layer.added) - around_mounts
         roots = [path for path in sorted(paths) if dirname(path) not in whole]
         old_folders = sorted(one for one in layer.old_folders if not f"{one}/".startswith(mounted))
-        if len(roots) > MAX_REQUESTS:
+        if len(roots) > MAX_REQUESTS or self._archives.must_export:
             paths.update(old_folders)
-            yield from (one for one in self._read("export", "/") if f"/{one[0].name}" in paths)
+            yield from (one for one in self._archives.export() if f"/{one[0].name}" in paths)
             return
         yield from ((self._read_old_folder(path), None) for path in old_folders)
         for root in roots:
             try:
-                for member in self._read("archive", root):
+                for member in self._archives.read(root):
                     yield member
                     if root not in whole:
                         break
@@ -214,41 +213,13 @@ class LayerCopy:
     def _read_old_folder(self, path: str) -> tarfile.TarInfo:
         """Return the owner and the mode of a folder of the image, as they were at first sight."""
         if path not in self._old_folders:
-            with closing(self._read("archive", path)) as members:
+            with closing(self._archives.read(path)) as members:
                 self._old_folders[path], _ = next(members)
         return self._old_folders[path]
 
-    def _read(self, kind: str, path: str) -> Generator[_Member]:
-        """Yield members with their whole paths. The SDK could not end a download early."""
-        parent = dirname(path).removeprefix("/")
-        with self._download(kind, path) as stream, tarfile.open(fileobj=stream, mode="r|") as tar:
-            for member in tar:
-                content = tar.extractfile(member) if member.isfile() else None
-                member.name = join(parent, member.name)
-                if member.islnk():
-                    member.linkname = join(parent, member.linkname)
-                member.pax_headers = _without_paths(member.pax_headers)
-                yield member, content
-
-    @contextmanager
-    def _download(self, kind: str, path: str) -> Iterator[IO[bytes]]:
-        def request(api: APIClient) -> Response:
-            url = f"{api.base_url}/v{api.api_version}/containers/{self._container.id}/{kind}"
-            headers = {"Accept-Encoding": "identity"}
-            response = api.get(
-                url, params={"path": path}, headers=headers, stream=True, timeout=api.timeout
-            )
-            if not response.ok:
-                response.close()
-                response.raise_for_status()
-            return response
-
-        with self._engine.ask(request, f"{path} cannot be read") as response:
-            yield response.raw  # type: ignore[misc]
-
     # -- the archive -------------------------------------------------------------------------------
 
-    def _stored(self) -> Iterator[_Member]:
+    def _stored(self) -> Iterator[Member]:
         with tarfile.open(self._file) as archive:
             for member in archive:
                 yield member, archive.extractfile(member) if member.isfile() else None
@@ -298,13 +269,13 @@ class LayerCopy:
 
 def _move_addresses(
     member: tarfile.TarInfo, content: IO[bytes], subnets: Mapping[str, str]
-) -> _Member:
+) -> Member:
     moved = traces.move_addresses_in_file(content.read(), subnets)
     _resize(member, len(moved))
     return member, io.BytesIO(moved)
 
 
-def _pack(members: Iterable[_Member]) -> Iterator[bytes]:
+def _pack(members: Iterable[Member]) -> Iterator[bytes]:
     """Yield an archive in pieces. `tarfile` would need a file as large as the layer."""
     for member, content in members:
         yield member.tobuf()
@@ -339,7 +310,3 @@ def _resize(member: tarfile.TarInfo, size: int) -> None:
 
 def _as_prefixes(folders: Collection[str]) -> tuple[str, ...]:
     return tuple(f"{folder.rstrip('/')}/" for folder in folders)
-
-
-def _without_paths(headers: Mapping[str, str]) -> dict[str, str]:
-    return {key: value for key, value in headers.items() if key not in ("path", "linkpath")}

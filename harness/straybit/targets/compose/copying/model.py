@@ -50,6 +50,8 @@ class ServiceFacts:
     defaults: Mapping[str, str] = field(default_factory=dict)
     """The variables that keep it from calling its makers."""
     added_volumes: Collection[str] = ()
+    moved_points: Mapping[str, str] = field(default_factory=dict)
+    """The real path of each mount that must not lead through a link; see `archives`."""
     view_socket: str = ""
     """The path of the socket that it gets in place of the engine's."""
 
@@ -206,7 +208,7 @@ class CopyModel:
         for point in facts.added_volumes:
             if not point_around(point, points):
                 mounts.append({"type": "volume", "target": _escaped(point)})
-        return mounts
+        return [_at_real_path(mount, facts.moved_points) for mount in mounts]
 
     def _container(
         self, settings: Model, table: keys.Table, facts: ServiceFacts, *, name: str = ""
@@ -267,6 +269,14 @@ def _name_volumes_of_hooks(services: Model, volumes: Model) -> dict[str, Any]:
             name = mount["source"] = volumes[mount["source"]]["name"]
             by_name[name] = {"name": name, "external": True}
     return by_name
+
+
+def _at_real_path(mount: dict[str, Any], moved_points: Mapping[str, str]) -> dict[str, Any]:
+    target = mount["target"].replace("$$", "$")
+    point = point_around(target, moved_points)
+    if not point or moved_points[point] == point:
+        return mount
+    return {**mount, "target": _escaped(moved_points[point] + target.removeprefix(point))}
 
 
 def networks_of(service: Model) -> list[str]:

@@ -270,7 +270,11 @@ class CopyProject:
     def _special_points(self) -> set[str]:
         """A copy has no service with a socket or a device that leads anywhere."""
         uses = self._seed.plan.special_uses
-        return {use.point for use in uses if use.service in self._services}
+        return {
+            self._seed.moved_points(use.service).get(use.point, use.point)
+            for use in uses
+            if use.service in self._services
+        }
 
     def _write_file(self, seal: Seal) -> None:
         plan = CopyModel(
@@ -319,6 +323,7 @@ class CopyProject:
             environment=replicas[0].config.environment if replicas else {},
             defaults=store.offline if store else {},
             added_volumes=self._description.add_volumes.get(service, ()),
+            moved_points=self._seed.moved_points(service),
             view_socket=self._view_sockets.get(service, ""),
         )
 

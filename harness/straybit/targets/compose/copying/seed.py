@@ -115,6 +115,10 @@ class Seed:
             one.is_data and (one.size or one.omitted) for one in self.parts
         )
 
+    def moved_points(self, service: str) -> Mapping[str, str]:
+        """Return the path at which a copy must have each of some mounts of a service."""
+        return self.layers[service].moved_points if service in self.layers else {}
+
     @cached_property
     def hidden_files(self) -> list[Gap]:
         """A gap for each folder of a layer at which the compose file now has a mount."""

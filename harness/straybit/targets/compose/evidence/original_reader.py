@@ -72,7 +72,7 @@ def _describe(application: Application, name: str, details: ContainerDetails) ->
     in_memory = {point.rstrip("/") for point in details.host_config.tmpfs}
     in_memory.update(point for point, mount in points.items() if application.is_in_memory(mount))
     declared = {*points, *in_memory, *_list_configs(settings)}
-    mounts = {*declared, *follow_links(engine, details.id, declared), *_ENGINE_MOUNTS}
+    mounts = {*declared, *follow_links(engine, details.id, declared).values(), *_ENGINE_MOUNTS}
 
     written = choose_paths(
         read_layer(engine, details.id, skip=()),
