@@ -1,14 +1,18 @@
 """The copy of a container's own files, from a folder that stands in for the engine."""
 
+import base64
 import io
+import json
 import tarfile
-from contextlib import contextmanager
 from types import SimpleNamespace
 
 import pytest
+from requests import Response
 
 from straybit.targets.compose.copying.layers import LayerCopy
 from straybit_faults.disk.copy_protocol import Change
+
+FOLDER = base64.b64encode(json.dumps({"mode": 1 << 31}).encode())
 
 
 class FolderLayer(LayerCopy):
@@ -23,6 +27,11 @@ class FolderLayer(LayerCopy):
                 {"Path": f"/{path.relative_to(self.root)}", "Kind": 1}
                 for path in self.root.rglob("*")
             ],
+            base_url="",
+            api_version="",
+            timeout=1,
+            head=lambda *_, **__: SimpleNamespace(headers={"X-Docker-Container-Path-Stat": FOLDER}),
+            get=self._get,
             put_archive=lambda id, path, pieces: self._uploads.append(b"".join(pieces)),
         )
         engine = SimpleNamespace(ask=lambda call, failure: call(api))
@@ -31,13 +40,13 @@ class FolderLayer(LayerCopy):
         super().__init__(engine, container, tmp_path / "layer.tar", max_bytes=10**6, **options)
         self.read_all()
 
-    @contextmanager
-    def _download(self, kind, path):
-        stream, file = io.BytesIO(), self.root / path.lstrip("/")
+    def _get(self, url, params, **_):
+        stream, file = io.BytesIO(), self.root / params["path"].lstrip("/")
         with tarfile.open(fileobj=stream, mode="w") as archive:
             archive.add(file, file.name)
-        stream.seek(0)
-        yield stream
+        response = Response()
+        response.status_code, response.raw = 200, io.BytesIO(stream.getvalue())
+        return response
 
     def write(self, path, text):
         (self.root / path).write_text(text)

@@ -141,7 +141,7 @@ class EngineView:
 
     def _inspect(self, id: str) -> Json | None:
         try:
-            return self._engine.ask(lambda api: api.inspect_container(id), "a container is unread")
+            return self._engine.ask(partial(_inspect_container, id), "a container is unread")
         except EngineError as error:
             if error.reason == "not found":
                 return None
@@ -177,8 +177,14 @@ class EngineView:
         self._cleanup.close()
 
 
+def _inspect_container(id: str, api: APIClient) -> Json:
+    reply: Json = api.inspect_container(id)
+    return reply
+
+
 def _inspect_network(name: str, api: APIClient) -> Json:
-    return api.inspect_network(name)
+    reply: Json = api.inspect_network(name)
+    return reply
 
 
 def _cancel(events: docker.types.CancellableStream[Json]) -> None:
