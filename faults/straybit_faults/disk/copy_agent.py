@@ -129,13 +129,14 @@ def _inspect(path: Path) -> protocol.SourceFacts:
 
 def _measure(root: Path, seed: Path, request: protocol.MeasurePart) -> protocol.PartSize:
     marker = re.compile(f"(?:^|/)(?:{request.marker})$") if request.marker else None
-    size = 0
+    size = folder_bytes = 0
     has_marker = False
     files: list[tuple[int, str]] = []
     linked: dict[int, int] = {}
     for path, status in walk(root, request.excluded):
         has_marker = has_marker or bool(marker and marker.search(path))
         if stat.S_ISDIR(status.st_mode):
+            folder_bytes += status.st_blksize
             continue
         if status.st_nlink > 1:
             linked[status.st_ino] = bytes_to_copy(status)
@@ -146,6 +147,7 @@ def _measure(root: Path, seed: Path, request: protocol.MeasurePart) -> protocol.
     largest = heapq.nlargest(protocol.MAX_OMITTED_FILES, files)
     return protocol.PartSize(
         size=size + sum(linked.values()),
+        folder_bytes=folder_bytes,
         has_marker=has_marker,
         largest={path: size for size, path in largest},
         can_clone=bool(largest) and _can_clone(root / largest[-1][1], seed),

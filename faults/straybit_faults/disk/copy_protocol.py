@@ -36,6 +36,8 @@ class PartSize(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     size: int = 0
+    folder_bytes: int = 0
+    """What its folders take, besides `size`."""
     has_marker: bool = False
     largest: dict[str, int] = {}
     can_clone: bool = False

@@ -64,7 +64,10 @@ class PrivateDiskAgent:
 
     def _create(self, request: protocol.CreateDisks) -> dict[str, str]:
         images = Path(protocol.IMAGES)
-        used = {volume: used_bytes(folder) for volume, folder in self._folders.items()}
+        used = {
+            volume: used_bytes(folder) + request.coming_bytes.get(volume, 0)
+            for volume, folder in self._folders.items()
+        }
         needs = {volume: request.needs.get(volume, protocol.DiskNeeds()) for volume in used}
         wishes = {volume: needs[volume].room_bytes for volume in used}
         free = shutil.disk_usage(images).free

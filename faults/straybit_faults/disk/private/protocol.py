@@ -55,10 +55,12 @@ class CreateDisks(_Request, frozen=True):
 
     With `links`, the covers are symbolic links to the engine's own mounts of those devices.
     It has the name of such a volume for each of the user's.
+    `coming_bytes` has the size of the data that some volumes get once they are covered.
     """
 
     links: dict[str, str] = {}
     needs: dict[str, DiskNeeds] = {}
+    coming_bytes: dict[str, int] = {}
 
 
 class CoverVolumes(_Request, frozen=True):

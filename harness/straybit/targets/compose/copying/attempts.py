@@ -86,9 +86,7 @@ class CopyStarter:
             self._require_described(description)
             project = CopyProject(self.seed, description, guardian, concessions=self._concessions)
             with clean_up_on_error(project.close), waiting_for("the copy to start"):
-                project.create()
-                if on_private_disks:
-                    project.cover_volumes()
+                project.create(on_private_disks=on_private_disks)
                 if isinstance(project.private_disks, PrivateDisks):
                     self._say_once(PRIVILEGES)
                 before_start(project.application)

@@ -43,6 +43,11 @@ def _as_seen(part: Part, path: str) -> set[PidFile]:
     return {PidFile(use.service, f"{use.point}/{path}") for use in part.uses if use.is_writable}
 
 
+def _is_needed_early(one: SeededPart) -> bool:
+    """The engine fills an empty volume from the image, and refuses a missing file or `subpath`."""
+    return not one.size or one.part.is_file or any(use.has_subpath for use in one.part.uses)
+
+
 @dataclass(frozen=True, kw_only=True)
 class Filling:
     """Methods raise EngineError. `subnets` has the new range of each old one."""
@@ -58,28 +63,38 @@ class Filling:
     def _parts(self) -> list[SeededPart]:
         return [one for one in self.seed.parts if self.has_data or not one.is_data]
 
-    def fill_volumes(self, volumes: Mapping[str, str]) -> None:
-        """Fill the volumes that have these keys."""
-        self._fill({volumes[one.part.key]: one for one in self._parts if one.part.key in volumes})
+    def fill_early(self, volumes: Mapping[str, str]) -> None:
+        """Fill those of the volumes with these keys that must be ready before the containers."""
+        early = (one for one in self._parts if _is_needed_early(one) and one.part.key in volumes)
+        self.fill({volumes[one.part.key]: one for one in early})
 
-    def fill_containers(
-        self, containers: Mapping[str, ContainerDetails], added: Mapping[str, Collection[str]]
-    ) -> None:
-        """Fill anonymous volumes and layers. The files of a layer go into an `added` volume."""
-        if not self.has_data:
-            return
+    def list_late(
+        self, volumes: Mapping[str, str], containers: Mapping[str, ContainerDetails]
+    ) -> dict[str, SeededPart]:
+        """Return the part for each other volume. On a private disk, it is written only once."""
+        late = (one for one in self._parts if not _is_needed_early(one) and one.part.key in volumes)
+        named = {volumes[one.part.key]: one for one in late}
+        return named | dict(self._list_anonymous(containers)) if self.has_data else named
+
+    def _list_anonymous(
+        self, containers: Mapping[str, ContainerDetails]
+    ) -> Iterator[tuple[str, SeededPart]]:
         mounts = {name: mounts_of(container) for name, container in containers.items()}
-        anonymous = {}
         for one in self._parts:
             for use in one.part.uses:
                 own = mounts.get(use.container, {})
                 real_point = self.seed.moved_points(use.service).get(use.point, use.point)
                 volume = own.get(use.point) or own.get(real_point) or ""
                 if ANONYMOUS_NAME.fullmatch(volume):
-                    anonymous[volume] = one
+                    yield volume, one
                     break
-        self._fill(anonymous)
 
+    def fill_layers(
+        self, containers: Mapping[str, ContainerDetails], added: Mapping[str, Collection[str]]
+    ) -> None:
+        """Give the containers their own files. Some of those go into an `added` volume."""
+        if not self.has_data:
+            return
         for name in self.seed.layers.keys() & containers.keys():
             if containers[name].host_config.readonly_rootfs:  # its layer has only mount points
                 continue
@@ -94,7 +109,8 @@ class Filling:
                 subnets=self.subnets,
             )
 
-    def _fill(self, parts: Mapping[str, SeededPart]) -> None:
+    def fill(self, parts: Mapping[str, SeededPart]) -> None:
+        """Put a part into each of these volumes."""
         if not parts:
             return
         mounts = [f"--mount=src={self.seed.volume},dst={protocol.SEED},volume-nocopy,readonly"]

@@ -53,6 +53,7 @@ class Use:
     key: str = ""
     """The name of its volume in the compose file."""
     container: str = ""
+    has_subpath: bool = False
     is_private: bool = False
     """Whether it gives its source a label of SELinux that locks all other containers out."""
 
@@ -99,6 +100,7 @@ def _use_of(service: str, mount: Model, source: Source) -> Use:
         source=source,
         is_writable=not mount.get("read_only"),
         key=mount["source"] if mount["type"] == "volume" else "",
+        has_subpath=bool((mount.get("volume") or {}).get("subpath")),
         is_private=(mount.get("bind") or {}).get("selinux") == "Z",
     )
 

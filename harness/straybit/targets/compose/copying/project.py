@@ -42,6 +42,7 @@ from straybit.targets.compose.copying.model import (
 )
 from straybit.targets.compose.copying.mounts import Source, is_in_memory
 from straybit.targets.compose.copying.seed import Seed
+from straybit.targets.compose.copying.selection import SeededPart
 from straybit.targets.compose.copying.separation import Belongings
 from straybit.targets.compose.copying.view.engine_view import EngineView
 from straybit.targets.compose.copying.view.sockets import uses_engine
@@ -126,13 +127,13 @@ class CopyProject:
         self._files: dict[Source, str] = {}
         self._anonymous: set[str] = set()
         self.private_disks: PrivateDisks | str = "the copy has no volume"
-        """The disks that `cover_volumes` has made, or else why there are none."""
+        """The disks that `create` has made, or else why there are none."""
         self._blocked: dict[str, list[str]] = {}
         self._file = make_folder("copy") / "compose.json"
         guardian.set_undo(_UNDO_KEY, self._removal())
 
-    def create(self) -> None:
-        """Create all of it, and start nothing."""
+    def create(self, *, on_private_disks: bool) -> None:
+        """Create all of it, and start nothing. The engine may allow no private disks."""
         earlier_volumes = set(list_volumes(self._engine))
         seal = self._seal()
         self._view_sockets = self.view.open(seal.networks)
@@ -145,7 +146,7 @@ class CopyProject:
             omitted=self._concessions.pid_files,
             has_data=self.has_data,
         )
-        filling.fill_volumes(self._volumes)
+        filling.fill_early(self._volumes)
         self._belongings = Belongings(
             volumes=self._volumes.values(),
             paths=[*self._files.values(), *self._view_sockets.values()],
@@ -164,23 +165,29 @@ class CopyProject:
         self._note_anonymous_volumes()
         for summary in self.application.members():
             self.application.require_separation(summary.id)
-        filling.fill_containers(containers, self._description.add_volumes)
+        late = filling.list_late(self._volumes, containers)
+        if on_private_disks:
+            self._cover_volumes(containers, late)
+        filling.fill(late)
+        filling.fill_layers(containers, self._description.add_volumes)
         filling.grant_access(containers, self._volumes)
 
-    def cover_volumes(self) -> None:
-        """Put all volumes on private disks, if the engine allows that. Call it before `start`."""
+    def _cover_volumes(
+        self, containers: Mapping[str, ContainerDetails], coming: Mapping[str, SeededPart]
+    ) -> None:
         on_disk = (part for part in self._seed.plan.parts.values() if part.key and not part.is_file)
         names = sorted([*(self._volumes[part.key] for part in on_disk), *self._anonymous])
         if not names:
             return
         needs: dict[str, DiskNeeds] = {}
-        for name, container in self.containers().items():
+        for name, container in containers.items():
             if store := self._original.stores.get(service_of(name)):
                 needs |= dict.fromkeys(container.volumes, needs_of(store))
         covers = Covers(self._seed.image, tuple(names))
+        sizes = {volume: one.size + one.folder_bytes for volume, one in coming.items()}
         try:
             self.private_disks = PrivateDisks(
-                self._engine, self._guardian, self._project, covers, needs=needs
+                self._engine, self._guardian, self._project, covers, needs=needs, coming_bytes=sizes
             )
         except VolumeRefusedError as error:
             self.private_disks = str(error)

@@ -40,6 +40,7 @@ class SeededPart:
     part: Part
     name: str
     size: int
+    folder_bytes: int = 0
     is_data: bool
     disposables: Disposables
     omitted: tuple[str, ...] = ()
@@ -98,6 +99,7 @@ class Selector:
             part=part,
             name=name,
             size=measured.size,
+            folder_bytes=measured.folder_bytes,
             is_data=is_data,
             disposables=Disposables() if is_of_store else self._find_disposables(part),
         )

@@ -32,7 +32,7 @@ class PrivateDisks:
     """Creates empty disks for some volumes, or refuses. Only `cover` changes those volumes.
 
     The volumes must be straybit's own. An engine without mount propagation gets covers by links,
-    which rename a volume's folder.
+    which rename a volume's folder. For `coming_bytes`, see `CreateDisks`.
     """
 
     agent: AgentProcess
@@ -45,8 +45,10 @@ class PrivateDisks:
         covers: Covers,
         *,
         needs: Mapping[str, protocol.DiskNeeds] = {},
+        coming_bytes: Mapping[str, int] = {},
     ) -> None:
         self._needs = dict(needs)
+        self._coming_bytes = dict(coming_bytes)
         self._engine = engine
         self.guardian = guardian
         self._run = run_of(project)
@@ -75,7 +77,7 @@ class PrivateDisks:
         images = f"--mount=type=volume,dst={protocol.IMAGES}"
         self.agent = AgentProcess([images, *self.covers.agent_arguments(self._engine)], self.labels)
         with clean_up_on_error(self.remove):
-            request = protocol.CreateDisks(self._links, self._needs)
+            request = protocol.CreateDisks(self._links, self._needs, self._coming_bytes)
             devices = self.agent.ask(request, dict[str, str])
             for volume, link in self._links.items():
                 self._create_volume(link, "--opt=type=ext4", f"--opt=device={devices[volume]}")
