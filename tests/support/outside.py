@@ -50,4 +50,6 @@ def leftovers(project):
     template = '--format={{.Label "straybit.run"}}'
     kinds = (["ps", "--all"], ["volume", "ls"], ["network", "ls"])
     runs = {run for kind in kinds for run in docker(*kind, template).split()}
+    volumes = docker("volume", "ls", "--quiet").split()  # one may have lost its labels
+    runs.update(f"straybit-{name}" for name in volumes if name.startswith(f"{project.name}-copy-"))
     return {run for run in runs if run.startswith(f"straybit-{project.name}-")}

@@ -356,9 +356,10 @@ class CopyProject:
         self._guardian.set_undo(_UNDO_KEY, self._removal())
 
     def _removal(self) -> list[Action]:
+        """A volume has lost its labels if `down --volumes` has met it on a private disk."""
         actions: list[Action] = [Removal(self._run)]
-        if self._anonymous:
-            actions.append(DockerCall(("volume", "rm", "--force", *self._anonymous), may_fail=True))
+        if names := [*self._volumes.values(), *self._anonymous]:
+            actions.append(DockerCall(("volume", "rm", "--force", *names), may_fail=True))
         return [*actions, FolderRemoval(str(self._file.parent))]
 
     def close(self) -> None:
