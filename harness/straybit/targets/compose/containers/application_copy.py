@@ -15,6 +15,7 @@ from straybit.backends.containers.guardian import ComposeCall
 from straybit.chaos.gaps import Gap
 from straybit.targets.compose.containers.application import PROJECT, Application
 from straybit.targets.compose.containers.creation import inspect_with_network_names
+from straybit.targets.compose.containers.layer import Layer
 from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
 
@@ -36,6 +37,7 @@ class ApplicationCopy(Application):
         model: Model,
         *,
         ports: Mapping[str, Sequence[Model]],
+        original_layers: Mapping[str, Layer],
         variables: Mapping[str, str],
         gate: str,
         find_breaches: FindBreaches,
@@ -65,6 +67,8 @@ class ApplicationCopy(Application):
         self._find_breaches = find_breaches
         self._separate_ids: set[str] = set()
 
+        self.original_layers = original_layers
+        """What the original's containers had written when the seed was taken, by their ids."""
         self.gate = gate
         """The id of a container in all its networks."""
         self.blocked_hosts = blocked_hosts

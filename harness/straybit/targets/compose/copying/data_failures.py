@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterator, Mapping
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
+from straybit.targets.compose.containers.layer import read_layer
 from straybit.targets.compose.copying.original import Original
 from straybit.targets.compose.copying.project import CopyProject
-from straybit.targets.compose.disks.layer import read_layer
 
 
 def has_exited(container: ContainerDetails) -> bool:

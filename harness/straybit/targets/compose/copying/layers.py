@@ -28,10 +28,10 @@ from urllib3.exceptions import HTTPError
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.stores.facts import KnownStore
+from straybit.targets.compose.containers.layer import Layer, read_layer
 from straybit.targets.compose.copying.archives import ContainerArchives, Member
 from straybit.targets.compose.copying.fitting import NoRoomError
 from straybit.targets.compose.disks.data_folders import folder_pattern
-from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.disks.volumes import mounts_of, point_around
 from straybit_faults.disk import traces
 from straybit_faults.disk.conventions import CACHE_TAG, Disposables
@@ -84,6 +84,8 @@ class LayerCopy:
         self._points = [*real_points, *real_points.values(), *_ENGINES_FILES]
         self.moved_points = real_points if self._archives.must_export else {}
         """The paths at which a copy must have the mounts, so that it can take the files."""
+        self.listing: Layer | None = None
+        """What the engine has listed at the last reading."""
         self._old_folders: dict[str, tarfile.TarInfo] = {}
         self._versions: dict[str, _Version] | None = None
         self._growing: set[str] = set()
@@ -188,7 +190,7 @@ class LayerCopy:
 
     def _members(self) -> Iterator[Member]:
         """The archive of a folder would also have what is mounted below it."""
-        layer = read_layer(self._engine, self._container.id, skip=())
+        layer = self.listing = read_layer(self._engine, self._container.id, skip=())
         mounted = _as_prefixes(self._points)
         paths = {one for one in (*layer.files, *layer.added) if not f"{one}/".startswith(mounted)}
         around_mounts = {str(one) for point in self._points for one in PurePosixPath(point).parents}

@@ -303,6 +303,11 @@ class CopyProject:
             self._file,
             model,
             ports={name: one.get("ports") or [] for name, one in self._services.items()},
+            original_layers={
+                self._original.containers[name].id: layer.listing
+                for name, layer in self._seed.layers.items()
+                if layer.listing
+            },
             variables=self._original.content_variables.values,
             gate=self.gate.id,
             find_breaches=self._belongings.find_breaches,

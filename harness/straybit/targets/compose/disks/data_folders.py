@@ -10,8 +10,8 @@ from pathlib import PurePosixPath
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine
 from straybit.stores.facts import KnownStore
+from straybit.targets.compose.containers.layer import read_layer
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.disks.volumes import mounts_of
 
 ROOT = "/"

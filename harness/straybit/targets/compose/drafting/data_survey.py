@@ -16,11 +16,11 @@ from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.own_data import Place
 from straybit.targets.compose.containers.compose_commands import ComposeCommands
+from straybit.targets.compose.containers.layer import read_layer
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.disks.data_folders import ROOT, folder_pattern
-from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.own_data.census import LAYER, Census

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.layer import read_layer
 from straybit.targets.compose.description.links import Model, find_links
-from straybit.targets.compose.disks.layer import read_layer
 
 _STORING = ("bind", "volume")
 

@@ -115,7 +115,7 @@ def watch_application(
         if services.copy is not None:
             _show_addresses(services, say)
         # In place, the containers may still be restarted or replaced.
-        reading = background.submit(read_original, application) if services.copy else None
+        reading = background.submit(read_original, services.copy) if services.copy else None
         host = ComposeHost(services, session.proxies.server, seed=0)
         with closing(host.s3_endpoints):
             try:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection
 from pathlib import PurePosixPath
 
-from straybit.targets.compose.disks.layer import Layer
+from straybit.targets.compose.containers.layer import Layer
 
 MAX_SEPARATE = 4
 """If a folder has more new entries than this, it is saved as a whole."""

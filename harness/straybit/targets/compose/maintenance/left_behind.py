@@ -11,11 +11,11 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN
+from straybit.targets.compose.containers.layer import find_in_layer
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks.agent import AgentContainer
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.disks.data_folders import DataFolder, find_unmounted, folder_pattern
-from straybit.targets.compose.disks.layer import find_in_layer
 from straybit.targets.compose.disks.volumes import mounts_of, point_around, volumes_in
 from straybit.targets.compose.maintenance.advice import LeftBehind
 from straybit_faults.disk.protocol import FindMatches, FindPaths

@@ -14,10 +14,10 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.history.own_data import FileCheck, FileFate, OwnDataCheck, Place
+from straybit.targets.compose.containers.layer import read_layer
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.description.own_data import OwnDataSettings
-from straybit.targets.compose.disks.layer import read_layer
 from straybit.targets.compose.own_data.census import LAYER, Census
 from straybit.targets.compose.own_data.disposal import (
     NOT_MADE_AGAIN,

@@ -16,8 +16,8 @@ from straybit.chaos.errors import InvalidTrial
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH
 from straybit.quoting.excerpts import remove_colours, whole_words
+from straybit.targets.compose.containers.layer import find_in_layer
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
-from straybit.targets.compose.disks.layer import find_in_layer
 from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.network.node_names import container_of

@@ -6,7 +6,7 @@ import pytest
 
 from straybit.chaos.history.survey import NodeSurvey, StoreSurvey
 from straybit.stores.catalog import known_stores
-from straybit.targets.compose.disks.layer import Layer
+from straybit.targets.compose.containers.layer import Layer
 from straybit.targets.compose.evidence.layer_paths import choose_paths
 from straybit.targets.compose.evidence.original_data import (
     OriginalContainer,

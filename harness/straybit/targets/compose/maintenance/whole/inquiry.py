@@ -21,7 +21,7 @@ from straybit.chaos.steady import await_no_problems
 from straybit.targets.compose.callers.requests import SETTLE_S
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.compose_commands import ComposeCommands
-from straybit.targets.compose.disks.layer import read_layer
+from straybit.targets.compose.containers.layer import read_layer
 from straybit.targets.compose.disks.stops import kill_each
 from straybit.targets.compose.disks.volumes import mounts_of, point_around, volumes_in
 from straybit.targets.compose.evidence.recent_logs import lines_since
