@@ -4,7 +4,7 @@
 
 The two checkouts take turns on the same application, and each time is the median of the rounds.
 The last row of an application is its plain `docker compose up --wait` and `down`.
-The machine must be idle otherwise. The quickstart takes five minutes, and all of them two hours.
+The machine must be idle otherwise. One round of the quickstart takes about six minutes.
 """
 
 from __future__ import annotations
