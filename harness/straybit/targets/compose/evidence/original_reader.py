@@ -43,7 +43,8 @@ def read_original(application: ContainerGroup) -> OriginalData:
         return OriginalData()
     layers: Mapping[str, Layer] = {}
     if isinstance(application, ApplicationCopy):
-        application, layers = application.original, application.original_layers
+        layers = application.original_layers
+        application = application.original
     declared = set(application.model.get("volumes") or ())
     services = {name: one or {} for name, one in application.model["services"].items()}
     try:
