@@ -60,6 +60,8 @@ class Fault(ABC):
     """Whether it shares its name with the fault before it, of which it is a further part."""
     changes_members = False
     """Whether its service joins or leaves the cluster for good."""
+    migrates = False
+    """Whether it starts other images or settings, which may move the data. Known when bound."""
     selects_messages = False
     """Whether it is waiting for some message, which the workload must not send."""
 

@@ -72,7 +72,7 @@ class _Turn(CleanStop):
         super().__init__(Restart(roll.nodes[0]), site)
         self.name = repr(roll.value)
         self.services = tuple(roll.nodes)
-        self.needs_preparation = roll.upgrade is not None
+        self.needs_preparation = self.migrates = roll.upgrade is not None
         self._roll = roll
 
     def prepare(self) -> None:
