@@ -169,6 +169,18 @@ def test_a_new_volume_that_hides_uploads_is_named_with_commands_that_keep_them(s
     assert found.startswith("/srv/uploads/2027/01/photo-")
 
 
+def test_the_steps_save_a_folder_that_the_original_first_wrote_during_the_run(start, project):
+    """Neither the seed nor the advice of an earlier test has seen it."""
+    project.write(gallery(), volumes={"data": {}})
+    upload_in_original(project)
+    cluster = start(gallery(), {**DESCRIPTION, "prepare": "true"}, volumes=["data"])
+    host = cluster._site.system.backend
+    earlier = host.find_unsaved(has_failed=True)
+    project.run(f"{original_of(project)} exec -T web sh -c 'mkdir /srv/late; echo 1 >/srv/late/a'")
+    later = host.find_unsaved(has_failed=True)
+    assert [one.path for one in later.paths if one not in earlier.paths] == ["/srv/late"]
+
+
 def test_sqlite_beside_the_volume_is_lost_although_it_is_made_again(start):
     """A kill keeps the container, and so loses nothing."""
     cluster = start(gallery(file="/app/data/photos.db"), DESCRIPTION, volumes=["data"])

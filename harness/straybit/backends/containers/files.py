@@ -58,6 +58,17 @@ def is_folder(engine: Engine, container_id: str, path: str) -> bool:
     return bool(_read_status(engine, container_id, path).get("mode", 0) & _FOLDER_BIT)
 
 
+def can_copy_files(engine: Engine, container_id: str) -> bool:
+    """Return whether the engine hands out the archive of a path of a container.
+
+    Raises EngineError, also if the container is gone.
+    """
+    if is_folder(engine, container_id, "/"):
+        return True
+    engine.inspect(container_id, "its files cannot be read")
+    return False
+
+
 def follow_links(engine: Engine, container_id: str, paths: Iterable[str]) -> dict[str, str]:
     """Return where each path of a container leads, as /lib/x to /usr/lib/x. Raises EngineError."""
 

@@ -17,7 +17,7 @@ from docker import APIClient
 from requests import Response
 
 from straybit.backends.containers.engine import Engine
-from straybit.backends.containers.files import follow_links, is_folder, resolve_path
+from straybit.backends.containers.files import can_copy_files, follow_links, resolve_path
 
 Member = tuple[tarfile.TarInfo, IO[bytes] | None]
 """An entry with its path from the root, and the content of a file."""
@@ -29,7 +29,7 @@ class ContainerArchives:
     def __init__(self, engine: Engine, id: str) -> None:
         self._engine = engine
         self._id = id
-        self.must_export = not is_folder(engine, id, "/")
+        self.must_export = not can_copy_files(engine, id)
         """Whether the engine refuses the archive of any path."""
 
     def find_real_paths(self, paths: Collection[str]) -> dict[str, str]:

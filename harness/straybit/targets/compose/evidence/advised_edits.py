@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from functools import cached_property
 
 from straybit.chaos.history.advice import RemedyLine
 from straybit.chaos.history.survey import StoreSurvey
@@ -22,12 +21,19 @@ class AdvisedEdits:
         self._application = application
         self._folders: dict[ServiceFolder, None] = {}
         self._surveys: dict[str, StoreSurvey] = {}
+        self._original: OriginalData | None = None
         self.has_any = False
 
-    @cached_property
+    @property
     def original(self) -> OriginalData:
-        """The user's own containers, as they were when advice first needed them."""
-        return read_original(self._application)
+        """The user's own containers, as they were when this test's advice first needed them."""
+        if self._original is None:
+            self._original = read_original(self._application)
+        return self._original
+
+    def end_test(self) -> None:
+        """Forget the user's containers, which may write to new folders before the next advice."""
+        self._original = None
 
     def note(self) -> None:
         """Count a change that a test advises although it may pass."""

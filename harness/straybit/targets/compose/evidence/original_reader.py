@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from functools import partial
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
@@ -23,7 +23,7 @@ from straybit.targets.compose.containers.application import (
 )
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.group import ContainerGroup
-from straybit.targets.compose.containers.layer import Layer, read_layer
+from straybit.targets.compose.containers.layer import read_layer
 from straybit.targets.compose.containers.programs import command_lines, guess_store
 from straybit.targets.compose.description.files import DEFAULT_NAMES, default_override
 from straybit.targets.compose.description.links import Model
@@ -41,9 +41,7 @@ def read_original(application: ContainerGroup) -> OriginalData:
     """Describe an application, or the one of which it is a copy."""
     if not isinstance(application, Application):  # `up` does not replace these
         return OriginalData()
-    layers: Mapping[str, Layer] = {}
     if isinstance(application, ApplicationCopy):
-        layers = application.original_layers
         application = application.original
     declared = set(application.model.get("volumes") or ())
     services = {name: one or {} for name, one in application.model["services"].items()}
@@ -54,10 +52,7 @@ def read_original(application: ContainerGroup) -> OriginalData:
             if service_of(name) in services and (details := application.inspect(summary.id))
         }
         running = {service_of(name) for name, one in containers.items() if one.state.running}
-        readings = [
-            partial(_describe, application, name, details, layers.get(details.id))
-            for name, details in containers.items()
-        ]
+        readings = [partial(_describe, application, name, one) for name, one in containers.items()]
         return OriginalData(
             containers=list(LIVE.together(readings, at_once=MAX_READINGS_AT_ONCE)),
             volume_names=declared.union(_list_volumes(application)),
@@ -68,9 +63,7 @@ def read_original(application: ContainerGroup) -> OriginalData:
         return OriginalData(volume_names=declared, why_unread=str(error))
 
 
-def _describe(
-    application: Application, name: str, details: ContainerDetails, layer: Layer | None
-) -> OriginalContainer:
+def _describe(application: Application, name: str, details: ContainerDetails) -> OriginalContainer:
     engine, config = application.engine, details.config
     settings = application.model["services"].get(service_of(name)) or {}
     store = guess_store(details, command_lines(engine, details) if details.state.running else ())
@@ -82,7 +75,7 @@ def _describe(
     mounts = {*declared, *follow_links(engine, details.id, declared).values(), *_ENGINE_MOUNTS}
 
     written = choose_paths(
-        layer or read_layer(engine, details.id, skip=()),
+        read_layer(engine, details.id, skip=()),
         mounts=mounts,
         code_folder=config.working_dir,
         is_folder=partial(is_folder, engine, details.id),

@@ -183,9 +183,10 @@ class ComposeHost(TargetHost):
     def find_unsaved(self, *, has_failed: bool) -> UnsavedData | None:
         """See TargetHost."""
         copy = self.services.copy
-        if not (has_failed or self.edits.has_any or (copy and copy.risks)):
-            return None
-        return self.edits.find_unsaved()
+        has_advice = has_failed or self.edits.has_any or bool(copy and copy.risks)
+        unsaved = self.edits.find_unsaved() if has_advice else None
+        self.edits.end_test()
+        return unsaved
 
     def save_points(self) -> dict[str, str]:
         """See DrivenStore."""
