@@ -81,6 +81,7 @@ LAYERS = (
         "exports",
     ),
     ("chaos.errors", "chaos.durations", "chaos.steady", "chaos.slow_motion"),
+    ("causes",),
     ("chaos.history", "journal", "old_files"),
     ("chaos.workload", "chaos.checkers.confirmation", "chaos.checkers.readings"),
     ("backends",),
