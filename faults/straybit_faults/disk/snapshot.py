@@ -33,6 +33,12 @@ class FolderSnapshot:
         self._volumes = volumes
         self._complete = store / "complete"
 
+    def take(self) -> None:
+        """Save the volumes, which nobody may write meanwhile."""
+        unfinished = self._complete.with_name("unfinished")
+        copy_missing(self._volumes, unfinished, {})
+        unfinished.rename(self._complete)
+
     def check_complete(self) -> None:
         """Refuse unless the snapshot has exactly these volumes."""
         if not self._complete.is_dir():

@@ -166,3 +166,15 @@ def test_a_request_is_sent_again_through_its_link(local_proxy, sent, reply):
     messages = traffic.exchange().messages
     assert [message.content_of("body") for message in messages] == [b"hi", b"ok"]
     assert not can_resend(messages[1:])
+
+
+def test_a_request_that_matches_unless_is_not_held(upstream):
+    """It does not count either, so the first other one is held."""
+    client, server = upstream.connect()
+    upstream.proxy.add_toxic(upstream.name, "hold", {**REQUEST, "unless": "GET *"})
+    relay(client, server, b"GET / HTTP/1.1\r\n\r\n")
+    relay(server, client, OK)
+    client.sendall(POST)
+    held = next(filter(None, (upstream.proxy.holds() for _ in range(40))))
+    assert [receipt.identity for receipt in held] == ["POST /orders"]
+    assert not is_readable(server)

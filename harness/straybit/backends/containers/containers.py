@@ -41,6 +41,8 @@ NUMBER = "com.docker.compose.container-number"
 """The label that numbers the containers of one service."""
 ONE_OFF = "com.docker.compose.oneoff"
 """The label that is `True` for a container of `docker compose run`."""
+HOOK = "com.docker.compose.hook"
+"""The label of a container in which a `pre_start` hook runs."""
 MAX_LOG_LINES = 10_000
 """How many lines `log` reads by default."""
 LOG_TAILS: tuple[int | Literal["all"], ...] = (200, 20_000, "all")
@@ -52,6 +54,11 @@ LOG_OVERLAP_S = 0.001
 def service_of(name: str) -> str:
     """Return the service of a container. The containers of `web` are `web`, `web#2`, and so on."""
     return name.partition("#")[0]
+
+
+def service_of_hook(summary: ContainerSummary) -> str:
+    """Return the service whose hook runs in a container, or an empty string."""
+    return summary.labels.get(SERVICE, "") if HOOK in summary.labels else ""
 
 
 class _PauseError(EngineError, StillRunningError):

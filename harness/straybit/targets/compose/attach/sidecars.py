@@ -18,6 +18,7 @@ from docker.types import CancellableStream
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of_hook
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.owner import RUN
@@ -152,7 +153,8 @@ class Sidecars:
     def node_in(self, summary: ContainerSummary) -> str:
         """Return the node of a container, or an empty string if it belongs to no service."""
         name = summary.labels.get(SUBSTITUTES, summary.name)
-        return self._nodes.get(name) or self._application.service_in(summary)
+        node = self._nodes.get(name) or self._application.service_in(summary)
+        return node or service_of_hook(summary)
 
     def listening(self, sidecar: Sidecar) -> list[int]:
         """Return the ports on which a service listens; none if it has just exited."""

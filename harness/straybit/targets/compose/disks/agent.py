@@ -29,6 +29,7 @@ from straybit_faults.disk.copy_protocol import CopyRequest
 from straybit_faults.disk.drill_protocol import DrillRequest
 from straybit_faults.disk.private.protocol import PrivateRequest
 from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES, DiskReply, DiskRequest
+from straybit_faults.disk.update_protocol import UpdateRequest
 from straybit_faults.gate.protocol import GateRequest
 from straybit_faults.view.protocol import ViewRequest
 
@@ -41,6 +42,7 @@ _Request = (
     | GateRequest
     | CensusRequest
     | ViewRequest
+    | UpdateRequest
 )
 
 AGENT = "straybit.disk-agent"

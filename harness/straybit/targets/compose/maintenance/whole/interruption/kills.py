@@ -1,0 +1,114 @@
+"""Where a migration is killed, and what a failure after that means. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from straybit.chaos.checkers.messages.wording import count_of
+from straybit.chaos.history.records import Diagnosis
+
+STEPS = (1, 2, 3, 5, 10, 30)
+"""How many commits each start may make. Most migrations that cannot resume fail at the first."""
+
+_REMEDY = (
+    "take a backup before each update. Let the migration make its changes, and record them, "
+    "in one transaction, or make each of its steps repeatable."
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class KillPoint:
+    """A start is killed before its first change after so many `commits`.
+
+    With `takes_transaction`, it is also killed just before it commits a transaction.
+    """
+
+    commits: int
+    takes_transaction: bool
+
+
+@dataclass(frozen=True, kw_only=True)
+class SqlKill:
+    """A kill between the statement `last`, and the one that was `held`.
+
+    The counts are those of the killed start. `statements` has only those that change something.
+    """
+
+    service: str
+    last: str
+    held: str
+    statements: int
+    commits: int
+    is_in_transaction: bool
+
+    def __str__(self) -> str:
+        progress = (
+            f"{count_of(self.statements, 'statement')} and {count_of(self.commits, 'commit')}"
+        )
+        return f"{self.service} between `{self.last}` and `{self.held}`, after {progress}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class SqliteKill:
+    """A kill after some `commits` to a database. It `is_late` if that is more than was planned."""
+
+    service: str
+    path: str
+    commits: int
+    is_late: bool
+
+    def __str__(self) -> str:
+        return f"{self.service} after {count_of(self.commits, 'commit')} to {self.path}"
+
+
+Kill = SqlKill | SqliteKill
+
+
+def next_point(kills: Sequence[Kill]) -> KillPoint | None:
+    """Return where to kill the next start, or None if there have been enough kills.
+
+    One kill is just before a commit. A second one inside a transaction shows that this is too long
+    for any start to get further.
+    """
+    in_transaction = sum(isinstance(kill, SqlKill) and kill.is_in_transaction for kill in kills)
+    steps = STEPS[len(kills) - in_transaction :]
+    if not steps or in_transaction > 1:
+        return None
+    return KillPoint(commits=steps[0], takes_transaction=not in_transaction)
+
+
+def describe_kills(kills: Sequence[Kill]) -> str:
+    """Return the clause that says where a migration was killed."""
+    return f"straybit killed {', and then '.join(map(str, kills))}"
+
+
+def explain_failure(kill: Kill, *, works_without: bool | None) -> Diagnosis:
+    """Return the diagnosis for an application that does not work after its last kill.
+
+    `works_without` is the result of the same update without a kill, or None if that is unknown.
+    """
+    if works_without is False:
+        return Diagnosis(
+            "The update also fails without a kill, on the same data.",
+            "correct the update first. The test without a kill shows how it fails.",
+        )
+    evidence = (
+        "Without a kill, the same update works on the same data."
+        if works_without
+        else "straybit could not try the same update without a kill, so see that test first."
+    )
+    return Diagnosis(
+        f"The migration cannot resume: straybit killed {kill}, "
+        f"and the next `up` did not finish it. {evidence}",
+        _REMEDY,
+    )
+
+
+def explain_loss(kills: Sequence[Kill]) -> Diagnosis:
+    """Return the diagnosis for data that is harmed after some kills."""
+    return Diagnosis(
+        f"If the update keeps the data without a kill, its migration does not resume correctly: "
+        f"{describe_kills(kills)}.",
+        _REMEDY,
+    )

@@ -1,0 +1,114 @@
+"""The services and jobs that an update starts, and that may therefore migrate the data."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from functools import partial
+
+from docker import APIClient
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of, service_of_hook
+from straybit.backends.containers.engine import EngineError
+from straybit.targets.compose.callers.ports import listening_ports
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.containers.group import STARTED
+from straybit.targets.compose.containers.replacement_watch import EVENT_POLL_S, EVENT_TIMEOUT_S
+from straybit.targets.compose.disks.stops import kill_each
+from straybit.targets.compose.store_drivers.starts import is_store
+from straybit.targets.compose.system.host import ComposeHost
+
+MAX_STARTS = 3
+"""A service whose restart policy has started it this often is not waited for any longer."""
+
+
+def find_servers(host: ComposeHost) -> set[str]:
+    """Return the services that listen on any port. Raises BackendError and ProxyError."""
+    services = host.services
+    return {service_of(name) for name in services.names if listening_ports(services, name)}
+
+
+class Migrators:
+    """Create it when the new containers exist, and have not started. Methods raise BackendError.
+
+    `servers` are the services that listened before the update.
+    """
+
+    def __init__(self, host: ComposeHost, copy: ApplicationCopy, servers: Collection[str]) -> None:
+        self._host = host
+        self._containers = containers = host.services
+        self._copy = copy
+        self._servers = servers
+        poolers = {name for store in host.driven for name in store.settings.proxies}
+        waiting = (name for name, one in copy.by_name().items() if one.state not in STARTED)
+        self.services = {service_of(name) for name in waiting if not is_store(containers, name)}
+        self.services -= poolers
+        self.names = [name for name in containers.names if service_of(name) in self.services]
+        """The containers of those that are no jobs."""
+        self._starts: dict[str, int] = {}
+        self._since = 0.0
+
+    def note_up(self) -> None:
+        """Get ready for an `up`, which waits until the engine has reported each expected start."""
+        containers = self._containers
+        self._starts = {name: containers.starts(name) for name in self.names}
+        self._since = LIVE.now()
+        for name in filter(containers.ended, self.names):
+            containers.expect_exit(name)
+
+    def is_starting(self, service: str) -> bool:
+        """Return whether a service is a job, runs a hook, or is a server without a port."""
+        containers = self._containers
+        running = [one for one in containers.replicas_of(service) if self._is_running(one)]
+        if not running or service not in self._servers:
+            return not running
+        self._host.require_attachment().sidecars.update()
+        return not any(listening_ports(containers, name) for name in running)
+
+    def _is_running(self, name: str) -> bool:
+        return self._containers.status(name) == "running"
+
+    def works(self, name: str) -> bool:
+        """Return whether a container listens, is healthy, and passes its checks."""
+        if self._containers.trouble(name) or self.is_starting(service_of(name)):
+            return False
+        callers = self._host.callers
+        return not (callers.has_check(name) and callers.find_problems(name, self._since))
+
+    def have_settled(self) -> bool:
+        """Return whether each service works, or has failed for good, since the last `up`."""
+        return all(self._has_given_up(name) or self.works(name) for name in self.names)
+
+    def _has_given_up(self, name: str) -> bool:
+        starts = self._containers.starts(name) - self._starts[name]
+        return starts >= MAX_STARTS or self._containers.status(name) not in STARTED
+
+    def find_running(self) -> set[str]:
+        """Return the services of which a container or a hook runs."""
+        return set(self._find_started().values()) & self.services
+
+    def _find_started(self) -> dict[str, str]:
+        """Return the service of each started container and hook, by its id."""
+        copy = self._copy
+        started = (summary for summary in copy.members() if summary.state in STARTED)
+        return {one.id: copy.service_in(one) or service_of_hook(one) for one in started}
+
+    def kill(self, services: Collection[str]) -> None:
+        """Send SIGKILL to the containers and hooks of services. No restart policy undoes that."""
+        containers = self._containers
+        ids = {id for id, service in self._find_started().items() if service in services}
+        names = [name for name in containers.names if containers.id_of(name) in ids]
+        for id in ids.difference(map(containers.id_of, names)):
+            with suppress(EngineError):  # it may have exited already
+                self._copy.engine.ask(partial(_kill, id), "a job cannot be killed")
+
+        def are_starts_known() -> bool:
+            return not any(containers.ended(name) and self._is_running(name) for name in names)
+
+        LIVE.wait_until(are_starts_known, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
+        kill_each(containers, names)
+
+
+def _kill(id: str, api: APIClient) -> None:
+    api.kill(id, "SIGKILL")

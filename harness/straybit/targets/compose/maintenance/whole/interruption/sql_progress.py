@@ -1,0 +1,96 @@
+"""How far the migration of one start has come in PostgreSQL or MySQL. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from straybit.engine.capture.messages import CapturedMessage
+from straybit.targets.compose.maintenance.whole.interruption.kills import KillPoint, SqlKill
+from straybit.targets.compose.maintenance.whole.interruption.statements import Effect, Request
+from straybit.targets.compose.network.traffic import link_ends
+from straybit_faults.operation import TransactionStatus
+
+MAX_CHANGES = 300
+"""A start that changes its rows one by one is killed after so many, since each has to wait."""
+
+
+@dataclass
+class _Changes:
+    """The statements of a migration that the server has got, on one connection."""
+
+    committed: list[Request] = field(default_factory=list)
+    pending: list[Request] = field(default_factory=list)
+
+    @property
+    def has_changed_schema(self) -> bool:
+        return any(one.effect is Effect.SCHEMA for one in (*self.committed, *self.pending))
+
+
+class SqlProgress:
+    """Decides about each request before the server gets it.
+
+    `is_starting` tells whether a service does not work yet, so that its writes are no usual ones.
+    """
+
+    def __init__(self, point: KillPoint, is_starting: Callable[[str], bool]) -> None:
+        self._point = point
+        self._is_starting = is_starting
+        self._connections: dict[tuple[str, int], _Changes] = defaultdict(_Changes)
+        self._commits = 0
+        self._last = ""
+
+    @property
+    def statements(self) -> int:
+        """How many statements of the migration the server has got, and has not undone."""
+        return sum(len(one.committed) + len(one.pending) for one in self._connections.values())
+
+    @property
+    def has_changed_schema(self) -> bool:
+        """Whether any of those statements changes a schema."""
+        return any(one.has_changed_schema for one in self._connections.values())
+
+    def note_reply(self, reply: CapturedMessage) -> None:
+        """Take the server's word for a commit. MySQL commits each change of a schema at once."""
+        changes = self._connections[reply.link, reply.connection]
+        status = reply.protocol.transaction(reply)
+        if status is TransactionStatus.IDLE and changes.pending:
+            self._commits += 1
+            changes.committed += changes.pending
+        if status in (TransactionStatus.IDLE, TransactionStatus.FAILED):
+            changes.pending = []
+
+    def admit(self, request: Request) -> SqlKill | None:
+        """Count a request as passed on, or else return the kill that must come before it."""
+        changes = self._connections[request.link, request.connection]
+        if request.effect is Effect.ROLLBACK:
+            changes.pending = []
+        elif request.effect is Effect.COMMIT:
+            if changes.pending and self._point.takes_transaction:
+                return self._kill_before(request, changes)
+        elif self._is_migration(request, changes):
+            if self._commits >= self._point.commits or self.statements >= MAX_CHANGES:
+                return self._kill_before(request, changes)
+            changes.pending.append(request)
+            self._last = request.name
+        return None
+
+    def _is_migration(self, request: Request, changes: _Changes) -> bool:
+        if request.effect is Effect.NONE:
+            return False
+        if request.effect is Effect.SCHEMA or changes.has_changed_schema:
+            return True
+        if request.effect is Effect.REPEATABLE and not self.statements:
+            return False
+        return self._is_starting(link_ends(request.link)[0])
+
+    def _kill_before(self, request: Request, changes: _Changes) -> SqlKill:
+        return SqlKill(
+            service=link_ends(request.link)[0],
+            last=self._last,
+            held=request.name,
+            statements=self.statements,
+            commits=self._commits,
+            is_in_transaction=bool(changes.pending),
+        )

@@ -1,0 +1,63 @@
+"""What a request of SQL means for a migration. This module does no I/O."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from enum import IntEnum, auto
+
+from straybit.engine.capture.messages import CapturedMessage
+
+
+class Effect(IntEnum):
+    """What a statement may do. A request with several has the highest of their effects."""
+
+    NONE = auto()
+    ROLLBACK = auto()
+    COMMIT = auto()
+    REPEATABLE = auto()
+    """A change that a program may ask for at each start, since it does nothing the second time."""
+    DATA = auto()
+    SCHEMA = auto()
+
+
+_PATTERNS = {
+    r"ROLLBACK\b(?!.*\bTO\b)|ABORT\b": Effect.ROLLBACK,
+    r"(?:COMMIT|END)\b": Effect.COMMIT,
+    r"CREATE (?:OR REPLACE|TEMP|TEMPORARY)\b": Effect.REPEATABLE,
+    r"(?:CREATE|ALTER)\b.*\bIF NOT EXISTS\b": Effect.REPEATABLE,
+    r"INSERT IGNORE\b|INSERT\b.*\bDO NOTHING\b": Effect.REPEATABLE,
+    r"(?:CREATE|ALTER|DROP|RENAME)\b": Effect.SCHEMA,
+    r"(?:INSERT|UPDATE|DELETE|REPLACE|MERGE|TRUNCATE|CALL|DO)\b": Effect.DATA,
+    r"WITH\b.*\b(?:INSERT|(?<!FOR )UPDATE|DELETE)\b|COPY\b.*\bFROM STDIN\b": Effect.DATA,
+}
+"""The first pattern that matches the beginning of a statement decides."""
+
+
+def effect_of(sql: str) -> Effect:
+    """Return the effect of some statements in one line, which have no literals and no comments."""
+    effects = [Effect.NONE]
+    for statement in sql.upper().split(";"):
+        matching = (one for text, one in _PATTERNS.items() if re.match(text, statement.strip()))
+        effects.append(next(matching, Effect.NONE))
+    return max(effects)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    """A request that runs SQL. Its `name` has only a verb and a table."""
+
+    link: str
+    connection: int
+    name: str
+    effect: Effect
+
+    @classmethod
+    def of(cls, message: CapturedMessage) -> Request:
+        """Return what a captured message asks for."""
+        return cls(
+            link=message.link,
+            connection=message.connection,
+            name=message.main_identity or message.identity,
+            effect=effect_of(message.protocol.query_text(message)),
+        )

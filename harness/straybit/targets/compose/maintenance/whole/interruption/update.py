@@ -1,0 +1,220 @@
+"""An update whose migration is killed, and then started again by `up`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.chaos.gaps import Gap
+from straybit.chaos.history.records import Diagnosis, TrialHistory
+from straybit.chaos.maintenance import ApplicationChange
+from straybit.targets.compose.containers.application_copy import ApplicationCopy
+from straybit.targets.compose.maintenance.whole.interruption import kills
+from straybit.targets.compose.maintenance.whole.interruption.control import (
+    POLL_S,
+    Control,
+    start_update_agent,
+)
+from straybit.targets.compose.maintenance.whole.interruption.kills import (
+    Kill,
+    KillPoint,
+    SqliteKill,
+)
+from straybit.targets.compose.maintenance.whole.interruption.migrators import (
+    Migrators,
+    find_servers,
+)
+from straybit.targets.compose.maintenance.whole.interruption.sql_trigger import SqlTrigger
+from straybit.targets.compose.maintenance.whole.interruption.sqlite_trigger import SqliteTrigger
+from straybit.targets.compose.network.traffic import link_ends
+from straybit.targets.compose.system.node_disks import explaining
+from straybit.targets.compose.system.system import ComposeSystem
+from straybit.waiting import waiting_for
+from straybit_faults.client import ProxyError
+
+QUIET_S = 1.0
+"""A service that answers may still be migrating, unless it has changed nothing for this long."""
+
+
+class InterruptedUpdate(ApplicationChange):
+    """See `ApplicationChange`. `update` is the same without a kill, and its `start` is one `up`."""
+
+    def __init__(self, system: ComposeSystem, update: ApplicationChange, fault: str) -> None:
+        self._copy = system.require_copy(fault)
+        self._system = system
+        self._update = update
+        self._explaining = partial(explaining, fault)
+        self.nodes = update.nodes
+        self._servers: set[str] = set()
+        self._course: _Course | None = None
+
+    def prepare(self) -> None:
+        """See ApplicationChange."""
+        self._update.prepare()
+
+    def stop(self) -> None:
+        """See ApplicationChange."""
+        with self._explaining():
+            self._servers = find_servers(self._system.backend)
+        self._update.stop()
+
+    def start(self) -> str:
+        """Run `up` until a start is no longer killed, and return how that one has failed."""
+        with self._explaining():
+            self._course = _Course(self._system, self._copy, self._update, self._servers)
+            return self._course.run()
+
+    @property
+    def _kills(self) -> list[Kill]:
+        return self._course.kills if self._course else []
+
+    def describe_effect(self) -> str:
+        """See ApplicationChange."""
+        course = self._course
+        with self._explaining():
+            own = course.conclude() if course else ""
+        return "; ".join(filter(None, [own, self._update.describe_effect()]))
+
+    def explain_doubt(self) -> str:
+        """See ApplicationChange."""
+        return self._update.explain_doubt()
+
+    def diagnose(self) -> Diagnosis | None:
+        """See ApplicationChange."""
+        of_kills = kills.explain_loss(self._kills) if self._kills else None
+        return self._update.diagnose() or of_kills
+
+    def find_obstacle(self) -> Diagnosis | None:
+        """Blame the last kill, until the control has shown more."""
+        if not self._kills:
+            return self._update.find_obstacle()
+        return kills.explain_failure(self._kills[-1], works_without=None)
+
+    def quote_log(self) -> str:
+        """See ApplicationChange."""
+        return self._update.quote_log()
+
+
+class _Course:
+    """The starts of one update. Methods raise BackendError and ProxyError."""
+
+    def __init__(
+        self,
+        system: ComposeSystem,
+        copy: ApplicationCopy,
+        update: ApplicationChange,
+        servers: set[str],
+    ) -> None:
+        self._host = host = system.backend
+        self._update = update
+        self._migrators = migrators = Migrators(host, copy, servers)
+        agent = start_update_agent(system, copy)
+        self._control = Control(system, copy, agent=agent, migrators=migrators)
+        self._sql = SqlTrigger(host, migrators)
+        self._sqlite = SqliteTrigger(agent, copy, migrators)
+        self.kills: list[Kill] = []
+        self._began = LIVE.now()
+
+    def run(self) -> str:
+        error = self._start_until_spared()
+        if self.kills:
+            self._host.investigate = self._investigate
+        return error
+
+    def _start_until_spared(self) -> str:
+        while point := kills.next_point(self.kills):
+            earlier = len(self.kills)
+            error = self._start(point)
+            if len(self.kills) == earlier:
+                return error
+        self._migrators.note_up()
+        return self._update.start()
+
+    def _start(self, point: KillPoint) -> str:
+        migrators, earlier = self._migrators, len(self.kills)
+
+        def is_over() -> bool:
+            if len(self.kills) > earlier:
+                return True
+            return migrators.have_settled() and LIVE.now() > self._sql.changed_at + QUIET_S
+
+        migrators.note_up()
+        with (
+            self._sql.armed(point, self.kills.append),
+            self._sqlite.armed(point, self.kills.append),
+        ):
+            if not (error := self._update.start()):
+                timeout_s = self._host.services.start_timeout_s
+                with waiting_for("the migration to reach its next step", timeout_s):
+                    LIVE.wait_until(is_over, timeout_s, every_s=POLL_S)
+        return error
+
+    def _investigate(self, history: TrialHistory) -> None:
+        period = history.faults[-1] if history.faults else None
+        if period is None or not period.began < self._began <= (period.ended or 0):
+            return
+        works_without = self._control.works(self._update.start)
+        self._host.investigate = lambda _: None
+        self._host.investigated_at = LIVE.now()
+        period.obstacle = kills.explain_failure(self.kills[-1], works_without=works_without)
+        if works_without is False:
+            with suppress(BackendError, ProxyError):
+                period.obstacle = self._update.find_obstacle() or period.obstacle
+
+    def conclude(self) -> str:
+        """Note the gaps, and return what has become of the migration."""
+        self._sql.read()
+        gaps = list(self._find_gaps())
+        self._host.gaps += gaps
+        if self.kills:
+            return kills.describe_kills(self.kills)
+        if gaps:
+            return "straybit could not interrupt a migration"
+        if self._sql.has_changed_schema:
+            return "the migration was a single request, which no kill can split"
+        return "there was no migration to interrupt"
+
+    def _find_gaps(self) -> Iterator[Gap]:
+        calls = self._sql.calls
+        for (service, store), reason in calls.unread.items():
+            yield _gap(service, f"cannot read its requests to {store} ({reason})")
+        if self.kills:
+            yield from self._find_missed()
+            return
+        if request := calls.find_unheld_change():
+            service = link_ends(request.link)[0]
+            yield _gap(service, f"had stopped waiting for it before `{request.name}`")
+        for commits in self._sqlite.count():
+            if commits.since_schema_change:
+                service, path = self._sqlite.locate(commits.path)
+                yield _gap(service, f"could not stop it when it changed the schema of {path}")
+        for store, reason in self._sql.find_other_ways():
+            yield _gap(store, f"may have missed it, since {reason}")
+        if not (calls.has_sql or calls.unread or self._sqlite.paths):
+            yield from self._find_other_stores()
+
+    def _find_missed(self) -> Iterator[Gap]:
+        """The only kill was too late if the writer got past its point, and had nothing left."""
+        kill, *others = self.kills
+        if others or not (isinstance(kill, SqliteKill) and kill.is_late):
+            return
+        if not any(commits.count for commits in self._sqlite.count()):
+            yield _gap(kill.service, f"could only stop it after its last commit to {kill.path}")
+
+    def _find_other_stores(self) -> Iterator[Gap]:
+        limit = "only finds those of PostgreSQL, MySQL and SQLite"
+        for service, store in sorted(self._sql.calls.other_writes):
+            yield _gap(service, f"{limit}, and it has written to {store}")
+        for volume in self._sqlite.find_changed():
+            service, point = self._sqlite.locate(volume)
+            yield _gap(service, f"{limit}, and it has changed the files in {point}")
+
+
+def _gap(service: str, reason: str) -> Gap:
+    name = service.partition(" ")[0]
+    return Gap(
+        f"migration:{name}", f"No migration of {service} was interrupted: straybit {reason}."
+    )
