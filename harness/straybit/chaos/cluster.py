@@ -28,6 +28,7 @@ from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
+from straybit.chaos.update_rehearsal import UpdateRehearsal
 from straybit.chaos.users_clients import UsersStores
 from straybit.chaos.workload.catalog import WorkloadChoice
 from straybit.chaos.workload.connections.client import Client
@@ -197,6 +198,19 @@ class Cluster:
             new_trial=new_trial,
             options=f"{options}, trace=True" if trace else options,
         )
+
+    def rehearse_update(self, *, must_go_back: bool = False) -> None:
+        """Run the next `docker compose up` on a copy, and check that it keeps all data.
+
+        If that would change no container, the test passes, and says so.
+        Afterwards, the old images start on the updated data, and the result says whether they work.
+        That only fails the test with `must_go_back`.
+        Raises TrialFailed, or InvalidTrial if the trial cannot tell.
+        """
+        rehearsal = UpdateRehearsal(
+            system=self._judged_system, trials=self._trials, new_trial=self.trial
+        )
+        rehearsal.run(must_go_back=must_go_back)
 
     def accept_risk(self, risk: str, *others: str) -> None:
         """Let this test end as XFAIL, instead of failing, if it sees only these kinds of harm.

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.gaps import Defect, Gap
 from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, reported
@@ -62,6 +63,14 @@ class Tracer(Protocol):
 
     def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterable[SentOn]:
         """Return the wrong values of these flips that their receivers have sent on."""
+
+
+class PendingUpdate(NamedTuple):
+    """Whether an update `is_pending`, a `sentence` about it, and the `gaps` that prevent it."""
+
+    is_pending: bool
+    sentence: str
+    gaps: Sequence[Gap] = ()
 
 
 class InstrumentedSystem(System):
@@ -158,6 +167,14 @@ class InstrumentedSystem(System):
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
         """Return lines on whether the software documents this harm, and what prevents it."""
         return ()
+
+    def find_update(self) -> PendingUpdate:
+        """Return what the next `docker compose up` would change. Raises UnsupportedError."""
+        raise UnsupportedError("an update needs the containers of a compose file")
+
+    def describe_pending_update(self) -> str:
+        """Return a sentence if the next `docker compose up` would change the user's system."""
+        return ""
 
     def find_defects(self) -> Sequence[Defect]:
         """Return what the system has done wrong outside the trials, the worst first."""

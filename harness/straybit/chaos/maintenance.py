@@ -50,6 +50,8 @@ class ApplicationChange(ABC):
     """
 
     nodes: tuple[str, ...]
+    migrates = False
+    """Whether the nodes come back with other images or settings."""
 
     @abstractmethod
     def prepare(self) -> None:
@@ -149,6 +151,14 @@ class Maintenance:
 
     def down_and_up(self, fault: str) -> ApplicationChange:
         """Return these two commands, on the whole application."""
+        raise _needs_containers(fault)
+
+    def next_update(self, fault: str) -> ApplicationChange:
+        """Return the next `docker compose up`, which must change something."""
+        raise _needs_containers(fault)
+
+    def rollback(self, fault: str) -> ApplicationChange:
+        """Return the `up` that takes that update back."""
         raise _needs_containers(fault)
 
     def update(self, service: str, fault: str) -> ApplicationChange:

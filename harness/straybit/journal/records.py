@@ -493,6 +493,8 @@ class SuiteTest(JournalRecord, frozen=True, kw_only=True):
     """The earlier attempts that failed or saw harm."""
     unsaved: UnsavedData | None = None
     """Only if it has not passed, or has advised a change of a compose application."""
+    update_notes: tuple[str, ...] = ()
+    """What the next `up` would change, and whether there is a way back from that."""
 
     @property
     def reason(self) -> str:

@@ -96,6 +96,16 @@ OPTIONS = (
         "Number of writes after which the workload of a trial stops; 0 turns it off.",
     ),
     ("storm", "", "Minimum length of every storm that draws its plans, such as 10m."),
+    (
+        "update-to",
+        "",
+        "Images for the next update, such as web=shop:2,db=postgres:18. Missing ones are pulled.",
+    ),
+    (
+        "update-from",
+        "",
+        "Git revision whose compose files a copy starts with, such as the base of a pull request.",
+    ),
     ("replay-file", "straybit-out/replay.txt", "File for the commands that repeat failed trials."),
     (
         "report",
@@ -445,9 +455,8 @@ def cluster(
         "seed": str(straybit_seed),
         "budgets": ",".join(format_budgets(straybit_budgets)),
     }
-    options |= _changed_settings(
-        storm=setting(request.config, "storm"), **{"max-writes": str(max_writes)}
-    )
+    others = {name: setting(request.config, name) for name in ("storm", "update-to", "update-from")}
+    options |= _changed_settings(**others, **{"max-writes": str(max_writes)})
     test = _begin_attempt(request.node, options)
     tries = attempts.attempts_of(request.node)
     starting.late_harm_of(straybit_systems).check(

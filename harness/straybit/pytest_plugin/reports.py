@@ -349,6 +349,7 @@ def _with_evidence(summary: ReportedTest, test: ClusterTest) -> ReportedTest:
         log=test.log,
         storms=test.storms,
         unsaved=test.host.find_unsaved(has_failed=bool(test.status)) if test.host else None,
+        update_notes=trials.describe_update(),
     )
 
 

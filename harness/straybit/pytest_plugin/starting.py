@@ -17,7 +17,9 @@ from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
 import pytest
+from msgspec.structs import replace
 
+from straybit.apps.scan.pytest.options import setting
 from straybit.backends import BackendError
 from straybit.chaos.cluster import (
     Clients,
@@ -108,6 +110,12 @@ def get_system(
     from straybit.targets.start import ReusableSystem, start_reusable  # noqa: PLC0415 - as above
 
     resolved = Compose(target) if isinstance(target, str | Path) else target
+    if isinstance(resolved, Compose):
+        resolved = replace(
+            resolved,
+            update_to=setting(item.config, "update-to") or resolved.update_to,
+            update_from=setting(item.config, "update-from") or resolved.update_from,
+        )
     # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
     key = resolved if isinstance(resolved, Compose) else id(resolved)
     mistakes = _MISTAKES.setdefault(systems, {})

@@ -95,15 +95,15 @@ class StormRecorder(StormWatcher):
                 self.spool.save_test(test)
 
     def other_trials(self) -> Trials:
-        """Return the trials of the test without the rounds of its storms."""
-        others = tuple(trial for trial in self.trials.made if trial not in self._rounds)
+        """Return the trials of the test without the rounds of its storms, and without asides."""
+        omitted = {*self._rounds, *self.trials.asides}
+        others = tuple(trial for trial in self.trials.made if trial not in omitted)
         return dataclasses.replace(self.trials, made=others)
 
     def other_faults(self, periods: Iterable[FaultPeriod]) -> list[FaultPeriod]:
-        """Return the periods that belong to no round."""
-        own = {
-            (fault.name, fault.began) for trial in self._rounds for fault in trial.history.faults
-        }
+        """Return the periods that belong to no round, and to no aside."""
+        omitted = [*self._rounds, *self.trials.asides]
+        own = {(fault.name, fault.began) for trial in omitted for fault in trial.history.faults}
         return [period for period in periods if (period.name, period.began) not in own]
 
     def _spool_history(self) -> None:

@@ -68,6 +68,7 @@ class RestartPolicy(_Record, frozen=True):
     """When the engine starts a container again, such as `on-failure`."""
 
     name: str = ""
+    maximum_retry_count: int = 0
 
     @property
     def is_set(self) -> bool:
@@ -96,6 +97,7 @@ class HostConfig(_Record, frozen=True):
     pid_mode: str = ""
     ipc_mode: str = ""
     auto_remove: bool = False
+    init: bool = False
     readonly_rootfs: bool = False
     restart_policy: RestartPolicy = RestartPolicy()
     port_bindings: dict[str, tuple[HostPort, ...]] = {}

@@ -76,7 +76,7 @@ class Update(msgspec.Struct, frozen=True, tag=True):
 class ApplicationOutage(Fault):
     """The effect of a `value`. The recovery counts from when all services have been started."""
 
-    is_outage = halts = comes_last = needs_trial = needs_preparation = True
+    halts = comes_last = needs_trial = needs_preparation = True
 
     def __init__(
         self, value: object, change: ApplicationChange, description: str, *, is_race: bool = False
@@ -84,6 +84,8 @@ class ApplicationOutage(Fault):
         self.name = repr(value)
         self.description = description
         self.services = change.nodes
+        self.is_outage = bool(change.nodes)  # an update may only change a job
+        self.migrates = change.migrates
         self.is_race = is_race
         self._change = change
         self._receipts: list[str] = []
@@ -97,7 +99,8 @@ class ApplicationOutage(Fault):
         """If this fails, the next test gets another copy."""
         self._stop()
         self._is_down = True
-        self._receipts.append(f"{', '.join(self.services)} stopped")
+        stopped = ", ".join(self.services)
+        self._receipts.append(f"{stopped} stopped" if stopped else "compose created the jobs")
 
     def _stop(self) -> None:
         self._change.stop()

@@ -20,6 +20,7 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
     The nodes stop cleanly, and start in new containers, with only named volumes and bind mounts.
     Without an argument, compose itself does that to the whole of a copy, with its jobs and hooks.
+    It then uses the images and settings that the compose files have now.
 
     With a group or a list of nodes, straybit replaces only those.
     Either needs a copy of the application.

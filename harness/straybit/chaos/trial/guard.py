@@ -18,7 +18,7 @@ from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, reported, sentences
 from straybit.chaos.history.records import STEADY_PROBE, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
-from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
 from straybit.chaos.trial.forwarding import require_forwarded
 from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.recorder import Recorder
@@ -241,6 +241,14 @@ class Guard(InstrumentedSystem):
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
         """See InstrumentedSystem."""
         return self._instruments.explain_risks(history, risks)
+
+    def find_update(self) -> PendingUpdate:
+        """See InstrumentedSystem."""
+        return self._instruments.find_update()
+
+    def describe_pending_update(self) -> str:
+        """See InstrumentedSystem."""
+        return self._instruments.describe_pending_update()
 
     def find_defects(self) -> Sequence[Defect]:
         """See InstrumentedSystem."""

@@ -63,6 +63,10 @@ class Trials(SharedState):
     min_storm_s: float = 0.0
     accepted: set[Risk] = field(default_factory=set)
     """What the test has passed to `cluster.accept_risk`."""
+    asides: list[Trial] = field(default_factory=list)
+    """The trials in `made` that only answered a question, and are no part of the test's result."""
+    update_notes: list[str] = field(default_factory=list)
+    """What `cluster.rehearse_update` has found out, apart from its verdict."""
 
     def __post_init__(self) -> None:
         self.requests = ClientTap(lambda: self.system.backend.clock.now())  # noqa: PLW0108 - the backend may be set later
@@ -133,6 +137,13 @@ class Trials(SharedState):
                 message += f"\nThat may have caused this: {failure}"
             raise InvalidTrial(message).with_traceback(failure.__traceback__) from None
 
+    def set_aside(self, trial: Trial) -> None:
+        """Keep the last trial, and any harm that it has left, out of the test's result."""
+        self.asides.append(trial)
+        self.late_harm.forget()
+        if self.unnamed:
+            self.unnamed.pop(trial, None)
+
     def raise_harm(self) -> None:
         """Raise TrialFailed for harm that the test has not expected, or that came later."""
         if self.unnamed:
@@ -145,8 +156,15 @@ class Trials(SharedState):
             return
         if defects := self.system.find_defects():
             raise DefectError(defects)
-        unread = (gap for trial in self.made for gap in find_unread(trial.history))
+        counted = (trial for trial in self.made if trial not in self.asides)
+        unread = (gap for trial in counted for gap in find_unread(trial.history))
         require_no_gaps([*self.system.find_gaps(), *unread], self.system.accepted_gaps)
+
+    def describe_update(self) -> tuple[str, ...]:
+        """Return what the next `up` would change, and what a rehearsal of that has found out."""
+        system = self.system
+        pending = system.describe_pending_update() if isinstance(system, InstrumentedSystem) else ""
+        return tuple(dict.fromkeys(filter(None, [pending, *self.update_notes])))
 
     @property
     def gives_advice(self) -> bool:
@@ -165,6 +183,7 @@ class Trials(SharedState):
             lines = list(advise(candidate, self.system, self.accepted)) if needs_advice else []
             if isinstance(self.system, InstrumentedSystem):
                 lines += describe_defects(self.system.find_defects())
+                lines[:0] = filter(None, [self.system.describe_pending_update()])
             if lines:
                 candidate.add_advice(*lines)
             return candidate

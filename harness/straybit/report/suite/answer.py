@@ -23,6 +23,7 @@ from straybit.report.suite.wording import join_phrases
 NEEDS_BACKUP = "Needs a backup"
 WITH_CAVEAT = "Passed, with a caveat"
 SAFE = "Shown to be safe"
+NEXT_UPDATE = "The next update"
 NOT_TESTED = "Not tested"
 MAX_PROBLEMS = 6
 MAX_GAPS = 6
@@ -99,12 +100,14 @@ def find_answer(
     if not is_complete and len(gaps) > MAX_GAPS + 1:
         gaps = [*gaps[:MAX_GAPS], f"The report has {len(gaps) - MAX_GAPS} more."]
     passes = _find_passes(tests)
+    update_notes = (note for test in tests for note in test.update_notes)
     sections = [
         _describe_passes(NEEDS_BACKUP, passes),
         Section("No verdict", list(_describe_each(tests, ERROR))),
         Section("Accepted", list(_describe_each(tests, XFAILED))),
         _describe_passes(WITH_CAVEAT, passes),
         _describe_passes(SAFE, passes),
+        Section(NEXT_UPDATE, list(dict.fromkeys(update_notes))),
         Section(NOT_TESTED, gaps),
     ]
     omitted = f"The report has {more} more." if more else ""

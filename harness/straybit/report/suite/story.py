@@ -61,6 +61,7 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     """What its module and its target say is not tested."""
     not_applicable: tuple[str, ...] = ()
     unsaved: UnsavedData | None = None
+    update_notes: tuple[str, ...] = ()
 
 
 def records_of(trials: Sequence[Trial]) -> dict[Trial, records.Trial]:

@@ -127,6 +127,7 @@ class SuiteJournal:
             summary=summarize_attempt(test, status),
             earlier_summaries=test.earlier_summaries,
             unsaved=test.unsaved,
+            update_notes=test.update_notes,
         )
         self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)
         self._store_histories(test, round_histories)

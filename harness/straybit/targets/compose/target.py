@@ -14,7 +14,7 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
-from straybit.backends.containers.engine import find_engine
+from straybit.backends.containers.engine import Engine, find_engine
 from straybit.backends.signals import is_stopping
 from straybit.chaos.errors import TargetError
 from straybit.engine.experiment.command import CommandRunner
@@ -23,6 +23,7 @@ from straybit.target import Answer
 from straybit.targets.announce import LOG, announce
 from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.next_up import UpdateChoice
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying import reach
 from straybit.targets.compose.copying.guard.guard import OriginalGuard
@@ -65,10 +66,14 @@ class Compose(msgspec.Struct, frozen=True):
     it exercises the application once, and waits for the result.
     It may return a list of `straybit.target.Answer`.
     An exception means that a request was not served.
+    `update_to` and `update_from` choose the update that a copy rehearses,
+    as `--straybit-update-to` and `--straybit-update-from` do.
     """
 
     file: str | Path
     traffic: Callable[[], Iterable[Answer] | None] | None = None
+    update_to: str = ""
+    update_from: str = ""
 
 
 @contextmanager
@@ -94,9 +99,7 @@ def start_compose(
         closing(CopyStarters()) as own_copies,
         ExitStack() as cleanup,
     ):
-        application = Application(engine, [str(file)])
-        if len(application.files) > 1:  # the header has named the first
-            announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
+        application = _read_application(engine, file, target)
         description = read_description(application, Description(), announce)
         description = msgspec.structs.replace(
             description, groups={**description.groups, **more_groups}
@@ -106,7 +109,7 @@ def start_compose(
         is_only_for_disaster = needs_seal and reach.lacks_seal(description)
         if is_only_for_disaster:
             description, function = reach.sealed(application, description, target.traffic)
-            target = Compose(target.file, function)
+            target = msgspec.structs.replace(target, traffic=function)
         reach.check_reach(application, description, has_function=target.traffic is not None)
         # Tests in place change the original, so a seed would not last.
         starters = copies if copies and description.copy else own_copies
@@ -157,6 +160,14 @@ def start_compose(
                     yield system
                 finally:
                     system.release_disks()
+
+
+def _read_application(engine: Engine, file: Path, target: Compose) -> Application:
+    update = UpdateChoice.parse(target.update_to, target.update_from)
+    application = Application(engine, [str(file)], update=update)
+    if len(application.files) > 1:  # the header has named the first
+        announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
+    return application
 
 
 @contextmanager

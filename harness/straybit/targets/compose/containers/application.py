@@ -19,6 +19,7 @@ from straybit.backends.containers.variables import users_environment
 from straybit.inputs.advice import file_option
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
+from straybit.targets.compose.containers.next_up import UpdateChoice
 from straybit.targets.compose.description import dollars
 from straybit.targets.compose.description.asking import FileReader
 from straybit.targets.compose.description.description import FILES_KEY, KEY
@@ -58,11 +59,15 @@ class Application(ContainerGroup):
     A description in a file of its own stands for its compose file, and raises TargetError if wrong.
     So does a command with a single dollar sign by mistake before one of straybit's variables.
     Secrets in the application's settings are registered for redaction.
+    A copy of it can rehearse the `update`, which by default is the next `up`.
     """
 
-    def __init__(self, engine: Engine, files: Sequence[str] = ()) -> None:
+    def __init__(
+        self, engine: Engine, files: Sequence[str] = (), *, update: UpdateChoice | None = None
+    ) -> None:
         compose_version()
         self.engine = engine
+        self.update = update or UpdateChoice()
         files, self.description_file = split_files(files)
         self._given_files = [Path(file).resolve() for file in files]
         self._files_read = files_read(files)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,7 +17,7 @@ from straybit.backends.containers.guardian import ComposeCall
 from straybit.chaos.gaps import Gap
 from straybit.targets.compose.containers.application import PROJECT, Application
 from straybit.targets.compose.containers.creation import inspect_with_network_names
-from straybit.targets.compose.containers.layer import Layer
+from straybit.targets.compose.containers.next_up import NextUp
 from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
 
@@ -23,9 +25,23 @@ FindBreaches = Callable[[Mapping[str, Any], Collection[str]], Iterable[str]]
 """Gets what the engine says about a container, and the ids of all containers of the copy."""
 
 
-class ApplicationCopy(Application):
-    """The project in `file`, whose content is `model`.
+@dataclass(frozen=True, kw_only=True)
+class CopyVersion:
+    """The content of a copy's compose file, before or after an update.
 
+    In `whole_model`, the services also wait for the jobs that the original has finished.
+    `with_jobs` has the services, and the jobs that `up` would run again.
+    """
+
+    model: Model
+    whole_model: Model
+    with_jobs: Sequence[str]
+
+
+class ApplicationCopy(Application):
+    """The project in `file`, which begins with `first_version`.
+
+    Its `next_version` has the changes of `next_up`, unless that has gaps.
     Its own `model` also has the description, and the `ports` that the original publishes.
     Compose gets the `variables` with each command.
     """
@@ -34,10 +50,11 @@ class ApplicationCopy(Application):
         self,
         original: Application,
         file: Path,
-        model: Model,
         *,
+        first_version: CopyVersion,
+        next_version: CopyVersion,
+        next_up: NextUp,
         ports: Mapping[str, Sequence[Model]],
-        original_layers: Mapping[str, Layer],
         variables: Mapping[str, str],
         gate: str,
         find_breaches: FindBreaches,
@@ -47,7 +64,9 @@ class ApplicationCopy(Application):
         vars(self).update(vars(original))  # its folder, its description and its engine
         self.original = original
         self.file = file
-        self.project = model["name"]
+        self.whole_file = file.with_name("with-jobs.json")
+        """The compose file with the `whole_model`."""
+        self.project = first_version.model["name"]
         self.label = f"{PROJECT}={self.project}"
         self._files_read = [file]
         self._options = [
@@ -56,19 +75,15 @@ class ApplicationCopy(Application):
             f"--file={file}",
             *(option for option in original._options if option.startswith("--env-file=")),
         ]
-        services = {name: {**one, "ports": ports[name]} for name, one in model["services"].items()}
-        description = {
-            key: original.model[key] for key in (KEY, FILES_KEY) if key in original.model
-        }
-        self._whole_model = {**model, **description, "services": services}
-        active = {name: one for name, one in services.items() if name in original.model["services"]}
-        self.model = {**self._whole_model, "services": active}
+        self.first_version = first_version
+        self.next_version = next_version
+        self.next_up = next_up
+        self._ports = ports
+        self.use(first_version)
         self._variables = variables
         self._find_breaches = find_breaches
         self._separate_ids: set[str] = set()
 
-        self.original_layers = original_layers
-        """What the original's containers had written when the seed was taken, by their ids."""
         self.gate = gate
         """The id of a container in all its networks."""
         self.blocked_hosts = blocked_hosts
@@ -93,12 +108,38 @@ class ApplicationCopy(Application):
         """A sentence for each thing that has kept it from starting as it was."""
         self.is_kept = False
         """Whether it must outlast the run."""
-        self.with_jobs: Sequence[str] = ()
-        """Its services, and the jobs that `up` would run again after `down`."""
-        self.whole_file = file.with_name("with-jobs.json")
-        """Like `file`, but its services also wait for the jobs that the original has finished."""
         self.note_volumes: Callable[[], None] = lambda: None
         """Makes sure that the anonymous volumes of its containers are removed in the end."""
+
+    def use(self, version: CopyVersion) -> None:
+        """Write the compose files of a version. Its containers follow at the next `up`."""
+        self.version = version
+        self.file.write_text(json.dumps(version.model, indent=2))
+        self.whole_file.write_text(json.dumps(version.whole_model, indent=2))
+
+        written = self.original.model
+        services = {
+            name: {**one, "ports": self._ports[name]}
+            for name, one in version.model["services"].items()
+        }
+        description = {key: written[key] for key in (KEY, FILES_KEY) if key in written}
+        self._all_profiles = {**version.model, **description, "services": services}
+        active = {
+            name: one
+            for name, one in services.items()
+            if name in written["services"] or "profiles" not in one
+        }
+        self.model = {**self._all_profiles, "services": active}
+
+    @property
+    def with_jobs(self) -> Sequence[str]:
+        """Its services, and the jobs that `up` would run again after `down`."""
+        return self.version.with_jobs
+
+    @property
+    def has_update(self) -> bool:
+        """Whether the next `up` would change it."""
+        return self.version is not self.next_version
 
     def compose(self, *arguments: str, added: str = "") -> ComposeCall:
         """See Application."""
@@ -114,7 +155,7 @@ class ApplicationCopy(Application):
 
     def model_with_profiles(self) -> Model:
         """See Application."""
-        return self._whole_model
+        return self._all_profiles
 
     def require_separation(self, id: str) -> None:
         """See ContainerGroup."""

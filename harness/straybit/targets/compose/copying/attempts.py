@@ -92,7 +92,7 @@ class CopyStarter:
                 before_start(project.application)
                 if self._try(project, description):
                     project.application.describe_limits = partial(self._describe_limits, project)
-                    project.application.gaps = list(self._find_gaps(project))
+                    project.application.gaps = list(self._find_gaps())
                     project.application.risks = self._describe_risks()
                     for line in self._describe_limits(project):
                         self._say_once(line)
@@ -176,7 +176,7 @@ class CopyStarter:
         if project.has_data and not self._has_tried_empty:
             self._has_tried_empty = True
             failures = {}
-            if not any(self._find_missing_files(project)):  # or else it may only have missed those
+            if not self.seed.omitted_files:  # or else it may only have missed those
                 failures = dict(
                     find_data_failures(project, self._original, failed, blocked=blocked)
                 )
@@ -208,16 +208,11 @@ class CopyStarter:
             if name in left_out
         ]
 
-    def _find_gaps(self, project: CopyProject) -> Iterator[Gap]:
+    def _find_gaps(self) -> Iterator[Gap]:
         yield from self._list_left_out()
         if why := self._concessions.why_empty:
             yield Gap(ALL_DATA, f"Your data is not tested, and the copy has started empty: {why}.")
-        yield from self._find_missing_files(project)
-
-    def _find_missing_files(self, project: CopyProject) -> Iterator[Gap]:
-        yield from self.seed.hidden_files
         yield from self.seed.omitted_files
-        yield from self._original.find_missed_mounts(project.wanted)
 
     def _describe_pid_files(self) -> Iterator[str]:
         files = () if self._concessions.why_empty else self._concessions.pid_files
@@ -231,12 +226,12 @@ class CopyStarter:
     def _describe_risks(self) -> list[str]:
         return [
             *map(describe_failed_start, self._concessions.data_failures),
-            *(gap.sentence for gap in self.seed.hidden_files),
+            *self.seed.hidden_files,
             *self._describe_pid_files(),
         ]
 
     def _describe_limits(self, project: CopyProject) -> list[str]:
-        gaps = (gap.sentence for gap in [*self._find_gaps(project), *project.view.find_gaps()])
+        gaps = (gap.sentence for gap in [*self._find_gaps(), *project.view.find_gaps()])
         lines = list(dict.fromkeys([*self._describe_risks(), *gaps]))
         lines += _describe_blocked(project.blocked_hosts())
         subnets = self._original.subnets.values()

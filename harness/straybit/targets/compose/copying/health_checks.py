@@ -60,7 +60,7 @@ def read_schedule(service: Model, image_config: Mapping[str, Any]) -> Schedule |
         return None
 
     def seconds(key: str, key_in_image: str) -> float:
-        return _parse_duration(own.get(key, "")) or of_image.get(key_in_image, 0) / 1e9
+        return parse_duration(own.get(key, "")) or of_image.get(key_in_image, 0) / 1e9
 
     default = Schedule()
     return Schedule(
@@ -132,7 +132,7 @@ class HealthChecks:
         return any(wait.get("condition") == "service_healthy" for wait in waits)
 
 
-def _parse_duration(text: str) -> float:
+def parse_duration(text: str) -> float:
     """Read a duration as compose prints it, such as `1m30s`."""
     parts = _PART_OF_DURATION.findall(text)
     return sum(float(number) * _SECONDS[unit] for number, unit in parts)

@@ -2,35 +2,55 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from functools import cached_property, partial
+from functools import cached_property
+from pathlib import Path
 from typing import Any
-
-from docker import APIClient
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import Config, ContainerDetails, parse_details
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
-from straybit.chaos.gaps import Gap
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.next_up import NextUp
 from straybit.targets.compose.containers.programs import command_lines, guess_store
 from straybit.targets.compose.copying.contents import find_content_variables
+from straybit.targets.compose.copying.images import inspect_image, name_image, pull_missing
 from straybit.targets.compose.copying.keys import require_known_keys
 from straybit.targets.compose.copying.linked_sources import follow_inner_links
 from straybit.targets.compose.copying.measuring import measure_usage
-from straybit.targets.compose.copying.other_mounts import find_other_mounts
+from straybit.targets.compose.copying.pending import PendingChanges
+from straybit.targets.compose.copying.revision import Revision
+from straybit.targets.compose.copying.versions import (
+    Versions,
+    from_containers,
+    from_revision,
+    with_images,
+)
 from straybit.targets.compose.copying.ways_out import lenders_of
 from straybit.targets.compose.description.links import Model
 
 
 class Original:
-    """`model` also has the services of other profiles. Raises EngineError and TargetError."""
+    """An application as it is, and as its next `up` would make it.
 
-    def __init__(self, application: Application) -> None:
+    Its `model` has the settings of its containers, and `next_model` those of its files.
+    Both also have the services of other profiles.
+    An update from a git revision needs a `checkout`, which is an empty folder that lasts.
+    Raises EngineError and TargetError.
+    """
+
+    def __init__(
+        self,
+        application: Application,
+        say: Callable[[str], None],
+        *,
+        checkout: Path | None = None,
+    ) -> None:
         self.application = application
+        self.checkout = checkout
         self._engine = application.engine
         self.containers = {
             name: details
@@ -38,10 +58,44 @@ class Original:
             if (details := application.inspect(summary.id))
         }
         self.running = {name: one for name, one in self.containers.items() if one.state.running}
-        self._model_as_written = self._read_model()
-        self.model = follow_inner_links(self._model_as_written)
-        require_known_keys(self.model)
+        self._versions = self._read_versions(say)
+        self.model = follow_inner_links(self._versions.present)
+        self.next_model = follow_inner_links(self._versions.next)
+        self.first_services = self._versions.first_services
+        """The services that `up` would start if the application had no containers."""
         self.content_variables = find_content_variables(application, self.model, self.containers)
+        self.next_up = self._find_next_up()
+
+    @property
+    def _first_containers(self) -> dict[str, ContainerDetails]:
+        return {
+            service_of(name): one for name, one in sorted(self.containers.items(), reverse=True)
+        }
+
+    def _read_versions(self, say: Callable[[str], None]) -> Versions:
+        application, choice = self.application, self.application.update
+        written = self._read_model()
+        require_known_keys(written)
+        newer = with_images(written, choice.images)
+        if self.checkout is None:
+            pull_missing(self._engine, choice.images.values(), say)
+            return from_containers(application, written, self._first_containers, newer)
+        if self.containers:
+            raise TargetError(
+                f"An update from {choice.revision} begins without containers, but "
+                f"{application.project} has some. Their own update is tested without that option. "
+                "To start anew beside them, set COMPOSE_PROJECT_NAME to another name."
+            )
+        revision = Revision(application, choice.revision, self.checkout)
+        return from_revision(application, newer, revision, say)
+
+    def _find_next_up(self) -> NextUp:
+        containers = self._first_containers
+        with_jobs = self.with_jobs(self.wanted, self.model, among=self.model["services"])
+        started = [name for name in with_jobs if name in containers or name in self.wanted]
+        active = self.application.model["services"].keys() & self.model["services"].keys()
+        new = sorted(active.difference(containers, started))
+        return PendingChanges(self._engine, self._versions, containers).find(started, new)
 
     def _read_model(self) -> Model:
         model = self.application.model
@@ -59,14 +113,16 @@ class Original:
     def wanted(self) -> list[str]:
         """The services that run, or else those that `up` would start."""
         services = self.model["services"]
-        names = list(map(service_of, self.running)) or list(self.application.model["services"])
+        names = list(map(service_of, self.running)) or list(self.first_services)
         for name in names:
             names += [one for one in lenders_of(services.get(name, {})) if one not in names]
         return sorted(set(names))
 
-    def with_jobs(self, services: Collection[str], *, among: Collection[str]) -> list[str]:
+    def with_jobs(
+        self, services: Collection[str], model: Model, *, among: Collection[str]
+    ) -> list[str]:
         """Add those that `up` would run again: the finished ones, and all that these depend on."""
-        settings = self.model["services"]
+        settings = model["services"]
         stopped = (name for name, one in self.containers.items() if one.state.status == "exited")
         finished = (
             service_of(name) for name in stopped if not self.containers[name].state.exit_code
@@ -87,34 +143,38 @@ class Original:
 
     # -- images ------------------------------------------------------------------------------------
 
-    def image_of(self, service: str) -> str:
+    def _image_of(self, service: str) -> str:
         """Return the image that a service runs or would run; by its id, if the tag has moved."""
         if (container := self.containers.get(service)) is None:
-            default = f"{self.application.project}-{service}"
-            return str(self.model["services"][service].get("image") or default)
+            return name_image(self.model, service)
         name = container.config.image
-        has_moved = self._inspect_image(name).get("Id") != container.image
-        return container.image if has_moved and self._inspect_image(container.image) else name
-
-    def _inspect_image(self, image: str) -> Mapping[str, Any]:
-        try:
-            reply: Mapping[str, Any] = self._engine.ask(partial(_image, image), image)
-        except EngineError as error:
-            if error.reason == "not found":
-                return {}
-            raise
-        return reply
+        has_moved = inspect_image(self._engine, name).get("Id") != container.image
+        is_there = has_moved and inspect_image(self._engine, container.image)
+        return container.image if is_there else name
 
     @cached_property
     def images(self) -> dict[str, str]:
         """The image of each service."""
-        return {service: self.image_of(service) for service in self.model["services"]}
+        return {service: self._image_of(service) for service in self.model["services"]}
+
+    @cached_property
+    def next_images(self) -> dict[str, str]:
+        """The image of each service after the next `up`."""
+        return self.images | {one.service: one.new_image for one in self.next_up.changes}
 
     @cached_property
     def image_configs(self) -> dict[str, Mapping[str, Any]]:
         """The `Config` of each service's image. It is empty if the engine lacks the image."""
-        configs = {one: self._inspect_image(one).get("Config") for one in set(self.images.values())}
-        return {service: configs[image] or {} for service, image in self.images.items()}
+        return self._read_configs(self.images)
+
+    @cached_property
+    def next_image_configs(self) -> dict[str, Mapping[str, Any]]:
+        """The `Config` of each service's image after the next `up`."""
+        return self._read_configs(self.next_images)
+
+    def _read_configs(self, images: Mapping[str, str]) -> dict[str, Mapping[str, Any]]:
+        replies = {image: inspect_image(self._engine, image) for image in set(images.values())}
+        return {service: replies[image].get("Config") or {} for service, image in images.items()}
 
     @cached_property
     def stores(self) -> dict[str, KnownStore]:
@@ -162,48 +222,3 @@ class Original:
     def memory_bytes(self) -> int:
         """Return what the processes of its containers hold, without the cache of files."""
         return measure_usage(self._engine, (one.id for one in self.running.values())).memory
-
-    # -- where its containers differ from its files ------------------------------------------------
-
-    def describe_differences(self) -> Iterator[str]:
-        """Yield a sentence for each service whose file has changed since it was created."""
-        for service, settings in self.model["services"].items():
-            if (container := self.containers.get(service)) is None:
-                continue
-            if keys := list(self._changed_keys(settings, container)):
-                yield (
-                    f"{service} was created with another {' and '.join(keys)} than the compose "
-                    "file has now. The copy follows the file."
-                )
-            if settings.get("image", container.config.image) != container.config.image:
-                yield f"The copy of {service} has its present image, {container.config.image}."
-
-    def _changed_keys(self, settings: Model, container: ContainerDetails) -> Iterator[str]:
-        command = [_unescaped(word) for word in settings.get("command") or ()]
-        if command and command != list(container.config.cmd):
-            yield "`command`"
-        actual = container.config.environment
-        for name, value in (settings.get("environment") or {}).items():
-            if value and _unescaped(value) != actual.get(name):
-                yield f"value of {name}"
-                break
-
-    def find_missed_mounts(self, services: Collection[str]) -> Iterator[Gap]:
-        """Yield a gap for each place with data that the compose file does not lead to."""
-        for service in sorted(self.containers.keys() & self.model["services"].keys() & {*services}):
-            settings = self._model_as_written["services"][service]
-            for mount in find_other_mounts(settings, self.model, self.containers[service]):
-                sentence = (
-                    f"The data of {service} in {mount.name or mount.source} is not tested, "
-                    f"because the compose file no longer mounts that at {mount.destination}. "
-                    "If a variable chooses it, set that."
-                )
-                yield Gap.of_data(service, mount.destination, sentence)
-
-
-def _unescaped(value: object) -> str:
-    return str(value).replace("$$", "$")
-
-
-def _image(image: str, api: APIClient) -> Any:  # noqa: ANN401 - JSON
-    return api.inspect_image(image)  # type: ignore[no-untyped-call]

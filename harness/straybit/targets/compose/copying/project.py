@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import json
 import secrets
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.covers import Covers
 from straybit.backends.containers.details import ContainerDetails
-from straybit.backends.containers.engine import EngineError, is_older
+from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import (
     Action,
     DockerCall,
@@ -28,14 +27,12 @@ from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.engine_volumes import list_volumes
 from straybit.targets.compose.copying.blocked import blocked_hosts
+from straybit.targets.compose.copying.compose_files import ComposeFiles
 from straybit.targets.compose.copying.filling import Filling, PidFile
 from straybit.targets.compose.copying.gate import Gate
-from straybit.targets.compose.copying.health_checks import START_INTERVAL_API
 from straybit.targets.compose.copying.identity import Identity, generated_host_name, give_identities
 from straybit.targets.compose.copying.model import (
-    CopyModel,
     Seal,
-    ServiceFacts,
     extra_hosts_of,
     fixed_addresses,
     networks_of,
@@ -108,17 +105,20 @@ class CopyProject:
             for name, service in original.model["services"].items()
             if name not in concessions.left_out
         }
+        self._settings = [
+            *self._services.items(),
+            *((name, original.next_model["services"][name]) for name in self._services),
+        ]
+        """Each service with its settings, before and after the next `up`."""
         # Without data, the jobs that the original has finished must run again.
-        wanted = (
-            original.application.model["services"] if concessions.why_empty else original.wanted
-        )
+        wanted = original.first_services if concessions.why_empty else original.wanted
         self.wanted = [name for name in wanted if name in self._services]
         self.gate = Gate(self._engine, guardian, image=seed.image, labels=self._labels)
         self.view = EngineView(
             original,
             guardian,
             project=self._project,
-            readers=[name for name, service in self._services.items() if uses_engine(service)],
+            readers=sorted({name for name, service in self._settings if uses_engine(service)}),
             image=seed.image,
             labels=self._labels,
         )
@@ -213,11 +213,11 @@ class CopyProject:
     # -- networks ----------------------------------------------------------------------------------
 
     def _seal(self) -> Seal:
-        keys = {key for service in self._services.values() for key in networks_of(service)}
+        keys = {key for _, service in self._settings for key in networks_of(service)}
         fixed = self._original.subnets if self._depends_on_addresses() else {}
         seal = self.gate.open(sorted(keys) or ["default"], fixed=fixed)
         addresses: dict[str, str] = {}
-        for service in self._services.values():
+        for _, service in self._settings:
             addresses |= extra_hosts_of(service)
         self.gate.allow(parse_hosts(self._description.may_call), addresses)
         self.gate.equip_visitor(self._list_visitors_needs())
@@ -284,60 +284,36 @@ class CopyProject:
         }
 
     def _write_file(self, seal: Seal) -> None:
-        plan = CopyModel(
-            original=self._original.model,
+        files = ComposeFiles(
+            seed=self._seed,
             project=self._project,
-            facts={name: self._facts_of(name) for name in self._services},
             wanted=self.wanted,
-            plan=self._seed.plan,
+            left_out=self._concessions.left_out,
             volumes=self._volumes,
             files=self._files,
             seal=seal,
-            content_variables=self._original.content_variables.names,
-            has_start_interval=not is_older(self._engine.api.api_version, START_INTERVAL_API),
+            added_volumes=self._description.add_volumes,
+            view_sockets=self._view_sockets,
         )
-        model = plan.build()
-        self._file.write_text(json.dumps(model, indent=2))
+        next_up, present = files.find_next_up(), files.build_present()
         self.application = ApplicationCopy(
             self._original.application,
             self._file,
-            model,
+            first_version=present,
+            next_version=files.build_next() if next_up.changes and not next_up.gaps else present,
+            next_up=next_up,
             ports={name: one.get("ports") or [] for name, one in self._services.items()},
-            original_layers={
-                self._original.containers[name].id: layer.listing
-                for name, layer in self._seed.layers.items()
-                if layer.listing
-            },
             variables=self._original.content_variables.values,
             gate=self.gate.id,
             find_breaches=self._belongings.find_breaches,
             blocked_hosts=self.blocked_hosts,
             find_view_gaps=self.view.find_gaps,
         )
-        with_jobs = self._original.with_jobs(self.wanted, among=self._services)
-        self.application.with_jobs = with_jobs
-        whole_model = replace(plan, wanted=with_jobs).build()
-        self.application.whole_file.write_text(json.dumps(whole_model, indent=2))
         self.application.note_volumes = self._note_anonymous_volumes
         self.application.left_out = self._concessions.left_out
         self.application.data_failures = self._concessions.data_failures
         self.application.has_data = self.has_data
         self.application.originals = self._original.running if self.has_data else {}
-
-    def _facts_of(self, service: str) -> ServiceFacts:
-        original = self._original
-        replicas = [original.containers[name] for name in original.replicas_of(service)]
-        store = original.stores.get(service)
-        return ServiceFacts(
-            image=original.images[service],
-            image_config=original.image_configs[service],
-            container_names=[container.name for container in replicas],
-            environment=replicas[0].config.environment if replicas else {},
-            defaults=store.offline if store else {},
-            added_volumes=self._description.add_volumes.get(service, ()),
-            moved_points=self._seed.moved_points(service),
-            view_socket=self._view_sockets.get(service, ""),
-        )
 
     def own_volumes(self) -> CopyVolumes:
         """Return what the faults of disks may use."""

@@ -120,25 +120,27 @@ class Seed:
         return self.layers[service].moved_points if service in self.layers else {}
 
     @cached_property
-    def hidden_files(self) -> list[Gap]:
-        """A gap for each folder of a layer at which the compose file now has a mount."""
-        gaps = []
+    def hidden_files(self) -> list[str]:
+        """A sentence for each folder of a layer at which the compose file now has a mount."""
+        sentences = []
         for name, layer in self.layers.items():
             service = service_of(name)
-            mounts = self.original.model["services"][service].get("volumes") or ()
+            mounts = self.original.next_model["services"][service].get("volumes") or ()
             points = [one["target"].rstrip("/") for one in mounts if one["type"] != "tmpfs"]
             for point, count in layer.count_files_below(points).items():
-                sentence = (
-                    f"Your next `up` loses {count_of(count, 'file')}, which the copy lacks, too: "
+                sentences.append(
+                    f"Your next `up` loses {count_of(count, 'file')}: "
                     f"{point} is in the container of {service}, and the compose file now "
                     f"has a mount there. {describe_move(service, point)}."
                 )
-                gaps.append(Gap.of_data(service, point, sentence))
-        return gaps
+        return sentences
 
     def _take(self) -> None:
         original = self.original
+        if original.checkout:
+            self._plan_removal(FolderRemoval(str(original.checkout)))
         uses = list_uses(original.model, original.containers)
+        uses += [use for use in list_uses(original.next_model, {}) if use not in uses]
         sources = list(dict.fromkeys(use.source for use in uses))
         candidates = existing_sources(self._engine, sources)
         plan = partial(
@@ -180,7 +182,12 @@ class Seed:
     def _find_ways_out(self) -> Iterator[tuple[str, str]]:
         services = self.original.model["services"]
         for name, service in services.items():
-            reasons = [*find_ways_out(service), self.plan.ways_out.get(name)]
+            updated = self.original.next_model["services"][name]
+            reasons = [
+                *find_ways_out(service),
+                *find_ways_out(updated),
+                self.plan.ways_out.get(name),
+            ]
             if reason := next(filter(None, reasons), ""):
                 yield name, f"{reason}, so it could get out of the copy"
         for name in self.original.wanted:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import io
 import pickle
+import shutil
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 
+from straybit.backends import clean_up_on_error
 from straybit.backends.containers.engine import Engine, find_engine
 from straybit.backends.containers.owner import this_owner
+from straybit.backends.temporary import make_folder
 from straybit.chaos.history.visitor import names_visitor
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
@@ -62,7 +65,7 @@ class CopyStarters:
             self._starters[key] = _unpack(handover.starter, engine, say)
         else:
             owner = self.keeper.owner if self.keeper else this_owner()
-            original = _read_original(application.on_engine(engine), say)
+            original = _read_original(application.on_engine(engine), say, owner=owner)
             seed = _take_seed(original, description, say, owner=owner)
             self._cleanup.callback(seed.close)
             self._starters[key] = CopyStarter(seed, say)
@@ -98,7 +101,7 @@ class CopyStarters:
 
 
 def _key_of(application: Application) -> str:
-    return repr([application.engine.host, application.model])
+    return repr([application.engine.host, application.model, application.update])
 
 
 def _pack(starter: CopyStarter) -> bytes:
@@ -124,15 +127,17 @@ def _unpack(packed: bytes, engine: Engine, say: Callable[[str], None]) -> CopySt
     return starter
 
 
-def _read_original(application: Application, say: Callable[[str], None]) -> Original:
+def _read_original(application: Application, say: Callable[[str], None], *, owner: str) -> Original:
     refuse_left_snapshot(application.engine, application.project)
     refuse_left_disks(application.engine, application.project)
     if application.summaries("running"):  # a set-up that is cut short would stay so
         await_first_start(application, say)
         application.await_health_checks()
-    original = Original(application)
-    for line in original.describe_differences():
-        say(line)
+    checkout = make_folder("revision", owner) if application.update.revision else None
+    with clean_up_on_error(lambda: shutil.rmtree(checkout) if checkout else None):
+        original = Original(application, say, checkout=checkout)
+    if original.next_up.changes:
+        say(f"{original.next_up.describe()} The copy begins without that.")
     return original
 
 

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryFile
 from typing import IO
 
-from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.backends.containers.engine import COMPOSE_TIMEOUT_S, EngineError, ask_docker
 from straybit.backends.containers.env_errors import explain_env_error
 from straybit.quoting import gate
 from straybit.targets.compose.description.echoes import withhold_values
 from straybit.targets.compose.description.files import read_text, with_referenced
+from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.unusable import explain_error
 
 _WARNING = re.compile(r"^(?:time=\S+ level=warning |WARN\[).*", re.MULTILINE)
@@ -47,6 +50,17 @@ class FileReader:
                 raise
             safe_error = _without_values(error, self.files)
         raise safe_error  # outside the handler, so that no traceback leads to compose's own words
+
+
+def ask_about_model(
+    model: Model, *arguments: str, what: str = "", budget_s: float = COMPOSE_TIMEOUT_S
+) -> str:
+    """Return the output of a compose command on a model instead of files. Raises EngineError."""
+    with TemporaryFile() as file:
+        file.write(json.dumps(model).encode())
+        file.seek(0)
+        words = ["compose", f"--project-name={model['name']}", "--file=-", *arguments]
+        return ask_docker(words, what=what, budget_s=budget_s, stdin=file)
 
 
 def _without_values(error: EngineError, files: Sequence[Path]) -> EngineError:

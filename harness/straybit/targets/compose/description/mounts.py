@@ -7,7 +7,7 @@ if it finds none. The service then fails in a way of its own, or runs without it
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.targets.compose.description.links import Model
@@ -20,6 +20,13 @@ def bind_mounts_of(service: Model) -> dict[str, Model]:
     """Return the bind mounts of a service, by their mount points."""
     mounts = service.get("volumes") or ()
     return {mount["target"].rstrip("/"): mount for mount in mounts if mount["type"] == "bind"}
+
+
+def list_granted_files(service: Model) -> Iterator[str]:
+    """Yield the path at which a service has each of its `configs` and `secrets`."""
+    for kind, folder in (("configs", "/"), ("secrets", "/run/secrets")):
+        for grant in service.get(kind) or ():
+            yield str(PurePosixPath(folder, grant.get("target") or grant["source"]))
 
 
 def explain_missing_mounts(model: Model, image: str) -> str:

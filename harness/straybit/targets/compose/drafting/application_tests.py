@@ -23,7 +23,12 @@ class ApplicationTests(Family):
             return
         has_workload = seen.s3 or self._description.services_with("write")
         reboot = templates.REBOOT_WITH_STORES_TEST if has_workload else templates.REBOOT_TEST
-        for template in (reboot, templates.ORDERLY_REBOOT_TEST, templates.WHOLE_DOWN_TEST):
+        others = (
+            templates.ORDERLY_REBOOT_TEST,
+            templates.WHOLE_DOWN_TEST,
+            templates.NEXT_UPDATE_TEST,
+        )
+        for template in (reboot, *others):
             self._outline.uses[template].append(("", {}))
         for service in seen.checked_callers:
             if service in seen.callees:

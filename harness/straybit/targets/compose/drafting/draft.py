@@ -110,7 +110,7 @@ class SuiteDraft:
         imports = "import pytest\n\n" if "pytest." in tests else ""
         faults = ", ".join(name for name in templates.FAULTS if re.search(rf"\b{name}[(\]]", tests))
         head = f"{templates.HEAD}\n{imports}from straybit import {faults}\n"
-        parts = [*early, self._image_comment(), self._backups_comment(imports), *late]
+        parts = [*early, self._backups_comment(imports), *late]
         body = "\n".join(filter(None, parts))
         return f"{head}{self._omissions_source()}\n{body}"
 
@@ -139,16 +139,6 @@ class SuiteDraft:
         source += "".join(functions).replace("\n\n\n", "\n\n")
         lines = "".join(f"# {line}".rstrip() + "\n" for line in source.splitlines())
         return templates.WITHOUT_BACKUPS.format(lines=lines)
-
-    def _image_comment(self) -> str:
-        """The service that most likely migrates the data is one that uses a store."""
-        seen = self._seen
-        if not (self._outline.is_tested_as_a_whole and seen.ways_in):
-            return ""
-        stores = {service for cluster in seen.known for service in cluster.services}
-        users = {caller for caller, callee in seen.calls if callee in stores}
-        service = min(seen.checked_callers, key=lambda name: name not in users)
-        return templates.NEXT_IMAGE.format(service=json.dumps(service))
 
     def _omissions_source(self) -> str:
         gaps = [line for line in self._outline.omissions if line not in self._outline.inapplicable]

@@ -160,6 +160,11 @@ def test_the_application_survives_down_and_up(cluster):
         trial.watch(1)  # then `docker compose down` and `up` run, with your jobs and hooks
     trial.expect_recovered()
 """
+NEXT_UPDATE_TEST = """
+def test_the_next_update_keeps_the_data(cluster):
+    # `docker compose up` with the images that you have pulled, and the settings of your files.
+    cluster.rehearse_update()  # to require a way back to the old images, add must_go_back=True
+"""
 UPDATE_TEST = """
 def test_an_update_breaks_no_caller{suffix}(cluster):
     with cluster.trial(Update({service})) as trial:  # a new container, at another address
@@ -191,15 +196,6 @@ def test_a_full_disk_loses_no_write{suffix}(cluster):
         trial.watch(1)
     trial.expect_recovered()
 """
-NEXT_IMAGE = """
-# To try your next image on the same data, remove the `#` below, and name it.
-# from straybit import RollingRestart
-#
-# def test_the_next_image_keeps_the_data(cluster):
-#     with cluster.trial(RollingRestart({service}, image="NAME:TAG")) as trial:
-#         pass
-#     trial.expect_recovered()
-"""
 WITH_USERS_READ = """\
 # The node has restarted. If `read` asks a leader, make this node the leader here,
         # with cluster.exec. Otherwise, a pass says nothing about its replica.
@@ -218,6 +214,7 @@ def test_a_changed_write_is_not_stored{suffix}(cluster):
         {expectation}
 """
 ORDER = (
+    NEXT_UPDATE_TEST,
     REBOOT_TEST,
     REBOOT_WITH_STORES_TEST,
     WHOLE_DOWN_TEST,

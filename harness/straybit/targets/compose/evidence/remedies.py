@@ -38,6 +38,8 @@ from straybit.targets.compose.network.traffic import without_port
 _AS_STORES_SEE_IT = {
     "DownAndUp": "Restart",
     "Update": "Restart",
+    "NextUpdate": "Restart",
+    "Rollback": "Restart",
     "OrderlyReboot": "Restart",
     "Reboot": "PowerLoss",
 }

@@ -12,7 +12,7 @@ from straybit.targets.compose.maintenance.departure import Departure
 from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.recreation import ContainerRecreation
 from straybit.targets.compose.maintenance.upgrade import Upgrade
-from straybit.targets.compose.maintenance.whole.down_and_up import WholeDownAndUp
+from straybit.targets.compose.maintenance.whole.compose_up import WholeDownAndUp, WholeUpdate
 from straybit.targets.compose.maintenance.whole.reboot import CopyMachine, OrderlyMachine
 from straybit.targets.compose.maintenance.whole.update import ServiceUpdate
 from straybit.targets.compose.network.node_names import container_of
@@ -50,6 +50,14 @@ class ContainerMaintenance(Maintenance):
     def down_and_up(self, fault: str) -> WholeDownAndUp:
         """See Maintenance."""
         return WholeDownAndUp(self.system, fault)
+
+    def next_update(self, fault: str) -> WholeUpdate:
+        """See Maintenance."""
+        return WholeUpdate(self.system, fault, self.system.require_copy(fault).next_version)
+
+    def rollback(self, fault: str) -> WholeUpdate:
+        """See Maintenance."""
+        return WholeUpdate(self.system, fault, self.system.require_copy(fault).first_version)
 
     def update(self, service: str, fault: str) -> ServiceUpdate:
         """See Maintenance."""

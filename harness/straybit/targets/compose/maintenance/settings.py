@@ -15,6 +15,7 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
 from straybit.targets.compose.containers.creation import INHERITED_HOST_NAME
 from straybit.targets.compose.description.links import Model
+from straybit.targets.compose.description.mounts import list_granted_files
 
 Reply = Mapping[str, Any]
 """A part of what `docker inspect` prints."""
@@ -144,10 +145,5 @@ def endpoints(container: Reply, service: Model) -> dict[str, dict[str, Any]]:
 
 def injected_files(container: Reply, service: Model) -> list[str]:
     """Return the `configs` and `secrets` that compose has copied into a container's own layer."""
-    paths = []
-    for key, folder in (("configs", ""), ("secrets", "/run/secrets")):
-        for entry in service.get(key) or ():
-            target = entry.get("target") or entry["source"]
-            paths.append(target if target.startswith("/") else f"{folder}/{target}")
     mounted = {mount["Destination"] for mount in container["Mounts"]}
-    return [path for path in paths if path not in mounted]
+    return [path for path in list_granted_files(service) if path not in mounted]

@@ -35,7 +35,7 @@ from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
-from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
 from straybit.chaos.trial.states import Lacking, compare_states
 from straybit.chaos.workload.connections.store import DataWatch
 from straybit.engine.experiment.runner import BASELINE_RUNS
@@ -295,6 +295,16 @@ class ComposeSystem(InstrumentedSystem):
             suggest_volumes=self.backend.edits.suggest_volumes,
         )
         return [*filter(None, [error]), *self.backend.edits.with_steps(lines, history.surveys)]
+
+    def find_update(self) -> PendingUpdate:
+        """See InstrumentedSystem."""
+        copy = self.require_copy("The rehearsal of an update")
+        return PendingUpdate(copy.has_update, copy.next_up.describe(), copy.next_up.gaps)
+
+    def describe_pending_update(self) -> str:
+        """See InstrumentedSystem."""
+        copy = self._services.copy
+        return copy.next_up.describe() if copy and copy.next_up.changes else ""
 
     def find_defects(self) -> Sequence[Defect]:
         """See InstrumentedSystem. A user who accepts an empty copy does not test the data."""

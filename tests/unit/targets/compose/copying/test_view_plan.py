@@ -6,9 +6,9 @@ from pathlib import PurePosixPath
 import pytest
 
 from straybit.backends.containers.details import parse_details
+from straybit.targets.compose.copying.created_mounts import VolumeKeys, mounts_as_created
 from straybit.targets.compose.copying.model import CopyModel, Seal, ServiceFacts
 from straybit.targets.compose.copying.mounts import MountPlan, list_uses
-from straybit.targets.compose.copying.other_mounts import find_other_mounts
 from straybit.targets.compose.copying.separation import Belongings
 from straybit.targets.compose.copying.view.appearance import Appearance
 from straybit.targets.compose.copying.view.refused import choose_left_out
@@ -93,7 +93,7 @@ def test_the_socket_that_compose_adds_is_no_missed_data():
     """The compose file has no mount for it."""
     mount = {"Type": "bind", "Source": SOCKET, "Destination": SOCKET, "RW": True}
     container = parse_details({"Mounts": [mount]})
-    assert not list(find_other_mounts({"use_api_socket": True}, {}, container))
+    assert not mounts_as_created({"use_api_socket": True}, container, {}, VolumeKeys({}))
 
 
 @pytest.mark.parametrize(

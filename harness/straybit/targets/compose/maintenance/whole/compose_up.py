@@ -1,7 +1,9 @@
-"""`docker compose down` and `up` on a whole copy."""
+"""`docker compose up` on a whole copy: after `down`, or as an update."""
 
 from __future__ import annotations
 
+from abc import abstractmethod
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -12,6 +14,7 @@ from straybit.backends.containers.details import ContainerDetails
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import ApplicationChange
+from straybit.targets.compose.containers.application_copy import CopyVersion
 from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.disks.data_folders import DataFolder
 from straybit.targets.compose.maintenance.advice import diagnose
@@ -22,10 +25,12 @@ from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
 
 
-class WholeDownAndUp(ApplicationChange):
-    """See `ApplicationChange`."""
+class _WholeUp(ApplicationChange):
+    """`up` on a `version` of a copy, after which the containers `replaced` are new."""
 
-    def __init__(self, system: ComposeSystem, fault: str) -> None:
+    def __init__(
+        self, system: ComposeSystem, fault: str, version: CopyVersion, replaced: Sequence[str]
+    ) -> None:
         self._copy = system.require_copy(fault)
         self._system = system
         self._host = system.backend
@@ -34,7 +39,11 @@ class WholeDownAndUp(ApplicationChange):
         self._compose = ComposeCommands(
             system.backend.services, self._copy, guardian=system.disks.guardian, with_jobs=True
         )
-        self.nodes = self._host.tested_nodes()
+        self._version = version
+        self._replaced = replaced
+        tested = self._host.tested_nodes()
+        self.nodes = tuple(node for node in map(self._host.node_of, replaced) if node in tested)
+        self.migrates = version is not self._copy.version
         self._holders: dict[str, ContainerDetails] = {}
         self._in_layers: dict[str, list[DataFolder]] = {}
         self._stops: list[Stop] = []
@@ -49,17 +58,22 @@ class WholeDownAndUp(ApplicationChange):
         """The old containers are gone afterwards, so their data is looked for first."""
         services = self._services
         with self._explaining():
-            self._holders = {name: services.details[name] for name in self._host.holders()}
+            holders = (name for name in self._host.holders() if name in self._replaced)
+            self._holders = {name: services.details[name] for name in holders}
             save_points = self._host.save_points()
             for name, details in self._holders.items():
                 point = save_points.get(name, "")
                 self._in_layers[name] = find_in_own_layer(services, name, details, save_point=point)
-            with self._compose.stopping(services.names):
-                self._compose.down()
-            self._stops = [
-                Stop.of(services, one, self._host.node_of(one)) for one in services.names
-            ]
-            self._compose.create()
+            self._copy.use(self._version)
+            self._replace_containers()
+
+    @abstractmethod
+    def _replace_containers(self) -> None:
+        """Stop the old containers, note their stops, and create the new ones."""
+
+    def _note_stops(self) -> None:
+        services, node_of = self._services, self._host.node_of
+        self._stops = [Stop.of(services, name, node_of(name)) for name in self._replaced]
 
     def start(self) -> str:
         """See ApplicationChange."""
@@ -103,3 +117,43 @@ class WholeDownAndUp(ApplicationChange):
     def quote_log(self) -> str:
         """Return what has made `up` fail, such as a job."""
         return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""
+
+
+class WholeDownAndUp(_WholeUp):
+    """`down` and `up`, with the images and settings that the compose files have now."""
+
+    def __init__(self, system: ComposeSystem, fault: str) -> None:
+        version = system.require_copy(fault).next_version
+        super().__init__(system, fault, version, system.backend.services.names)
+
+    def _replace_containers(self) -> None:
+        self._host.gaps += self._copy.next_up.gaps
+        with self._compose.stopping(self._replaced):
+            self._compose.down()
+        self._note_stops()
+        self._compose.create()
+
+
+class WholeUpdate(_WholeUp):
+    """`up` alone, which only replaces the containers that differ in another `version`."""
+
+    def __init__(self, system: ComposeSystem, fault: str, version: CopyVersion) -> None:
+        changes = system.require_copy(fault).next_up.changes
+        self._changed = [change.service for change in changes if change.old_image]
+        names = system.backend.services.names
+        replaced = [name for name in names if service_of(name) in self._changed]
+        super().__init__(system, fault, version, replaced)
+
+    def _replace_containers(self) -> None:
+        """A copy lacks some settings, such as ports, so a label stands in for their change."""
+        self._compose.relabel([name for name in self._changed if name in self._copy.with_jobs])
+        with self._compose.stopping(self._replaced):
+            self._compose.create()
+        self._note_stops()
+
+    def start(self) -> str:
+        """A job that nothing waits for may still be the migration."""
+        if not super().start():
+            with self._explaining():
+                self._error = next(self._compose.describe_failed_jobs(), "")
+        return self._error

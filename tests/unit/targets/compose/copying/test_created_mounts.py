@@ -5,8 +5,8 @@ import hashlib
 import pytest
 
 from straybit.backends.containers.details import ContainerDetails, Mount
+from straybit.targets.compose.copying.created_mounts import VolumeKeys, mounts_as_created
 from straybit.targets.compose.copying.engine_paths import would_be_created
-from straybit.targets.compose.copying.other_mounts import find_other_mounts
 
 DESKTOP = {"OperatingSystem": "Docker Desktop"}
 
@@ -19,7 +19,8 @@ def in_wsl(path):
 def is_other(declared, reported):
     service = {"volumes": [{"type": "bind", "source": declared, "target": "/data/"}]}
     mount = Mount(type="bind", source=reported, destination="/data", is_writable=True)
-    return list(find_other_mounts(service, {}, ContainerDetails(mounts=(mount,)))) == [mount]
+    mounts = mounts_as_created(service, ContainerDetails(mounts=(mount,)), {}, VolumeKeys({}))
+    return mounts != service["volumes"]
 
 
 @pytest.mark.parametrize(
@@ -32,7 +33,7 @@ def is_other(declared, reported):
     ],
 )
 def test_a_folder_is_known_by_each_of_its_names(declared, reported):
-    """Otherwise, its data would count as not tested."""
+    """Otherwise, the next `up` would seem to change that mount."""
     assert not is_other(declared, reported)
 
 

@@ -1,0 +1,27 @@
+"""The faults of `cluster.rehearse_update`: the next `up`, and the way back from it."""
+
+from __future__ import annotations
+
+import msgspec
+
+from straybit.chaos.faults.application import ApplicationOutage
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.site import Site
+
+
+class NextUpdate(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
+    """`docker compose up` with the images and settings that the compose files have now."""
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        change = site.maintenance.next_update(repr(self))
+        return [ApplicationOutage(self, change, "the next update", is_race=True)]
+
+
+class Rollback(msgspec.Struct, frozen=True, tag=True):
+    """`docker compose up` with the images and settings from before a `NextUpdate`."""
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        change = site.maintenance.rollback(repr(self))
+        return [ApplicationOutage(self, change, "going back to the old images", is_race=True)]

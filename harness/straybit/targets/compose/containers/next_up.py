@@ -1,0 +1,79 @@
+"""What the next `docker compose up` would change. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from straybit.chaos.errors import TargetError
+from straybit.chaos.gaps import Gap
+
+MAX_NAMED_SETTINGS = 4
+
+
+@dataclass(frozen=True, kw_only=True)
+class UpdateChoice:
+    """Another update than the next `up`: to these `images` by service, or from a git `revision`."""
+
+    images: Mapping[str, str] = field(default_factory=dict)
+    revision: str = ""
+
+    @classmethod
+    def parse(cls, images: str, revision: str) -> UpdateChoice:
+        """Read `images` such as `web=shop:2,db=postgres:18`. Raises TargetError."""
+        by_service = {}
+        for entry in images.replace(",", " ").split():
+            service, _, image = entry.partition("=")
+            if not (service and image):
+                raise TargetError(
+                    f"The update to {entry!r} must name a service and an image, as in web=shop:2."
+                )
+            by_service[service] = image
+        return cls(images=by_service, revision=revision.strip())
+
+
+@dataclass(frozen=True, kw_only=True)
+class ServiceChange:
+    """A service that gets a new container. It has no `old_image` if it has had none so far.
+
+    `settings` are phrases such as "another `command`", and never have a value.
+    """
+
+    service: str
+    old_image: str = ""
+    new_image: str
+    has_new_image: bool = False
+    settings: Sequence[str] = ()
+
+    def __str__(self) -> str:
+        if not self.old_image:
+            return f"starts {self.service} for the first time"
+        parts = list(self.settings[:MAX_NAMED_SETTINGS])
+        if more := len(self.settings) - len(parts):
+            parts.append(f"{more} more")
+        if self.new_image != self.old_image:
+            parts.insert(0, f"the image {self.new_image} instead of {self.old_image}")
+        elif self.has_new_image:
+            parts.insert(0, f"a newer image of {self.new_image}")
+        return f"gives {self.service} {', '.join(parts)}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class NextUp:
+    """The `changes` of the next `up`. With any `gaps`, a copy cannot make them.
+
+    `unstarted` has the services without a container, if nothing else would change.
+    """
+
+    changes: Sequence[ServiceChange] = ()
+    gaps: Sequence[Gap] = ()
+    unstarted: Sequence[str] = ()
+
+    def describe(self) -> str:
+        """Return a sentence on what it would change, or that there is nothing."""
+        if self.changes:
+            return f"The next `up` {'; and it '.join(map(str, self.changes))}."
+        sentence = "There is nothing to update: the next `up` would replace no container."
+        if self.unstarted:
+            sentence += f" Not started, as in your application: {', '.join(self.unstarted)}."
+        return sentence
