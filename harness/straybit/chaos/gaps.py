@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from straybit.chaos.checkers.own_data import judge_own_data
 from straybit.chaos.errors import InvalidTrial, TrialFailed
+from straybit.chaos.history.own_data import FileFate
 from straybit.chaos.history.records import TrialHistory
 from straybit.quoting.excerpts import one_line
 
@@ -23,7 +24,7 @@ ALL_DATA = "data"
 PRIVATE_DISKS = "private-disks"
 NO_START = "no start"
 """The risk of a service that does not start on its own data."""
-MAX_NAMED_GAPS = 5
+MAX_DESCRIBED_GAPS = 5
 
 _PLAIN_NAME = re.compile(r"[\w./:-]*[\w./-]")
 
@@ -89,10 +90,13 @@ def find_unread(history: TrialHistory) -> Iterator[Gap]:
                 yield Gap.of_data(owner, name, sentence)
         for harm in judge_own_data(check, history):
             if harm.is_unexplained and harm.excuse:
-                sentence = f"In {owner}, {harm}, but {harm.excuse}."
-                yield Gap.of_data(owner, harm.dataset.name, sentence)
+                place = "After the update" if check.update else f"In {owner}"
+                sentence = f"{place}, {harm}, but {harm.excuse}."
+                yield from (Gap(name, sentence) for name in harm.names)
+                if not harm.names:
+                    yield Gap.of_data(owner, harm.dataset.name, sentence)
         for folder in check.files.folders if check.files else ():
-            if reason := folder.why_unread:
+            if (reason := folder.why_unread) and folder.fate is not FileFate.REWRITTEN:
                 sentence = (
                     f"{owner} has lost the content of {folder.example}, "
                     f"and straybit could not tell whether a restart needs that ({reason})."
@@ -109,11 +113,11 @@ def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
     by_name = {gap.name: gap.sentence for gap in gaps if gap.name not in accepted}
     if not by_name:
         return
-    names = list(by_name)[:MAX_NAMED_GAPS]
-    lines = [by_name[name] for name in names]
-    if more := len(by_name) - len(names):
+    sentences = list(dict.fromkeys(by_name.values()))
+    lines = sentences[:MAX_DESCRIBED_GAPS]
+    if more := len(sentences) - len(lines):
         lines.append(f"There are {more} more gaps.")
-    line = format_acceptance([*accepted, *names])
+    line = format_acceptance([*accepted, *by_name])
     lines.append(f"To let tests pass without that, write `{line}` in x-straybit.")
     raise InvalidTrial(one_line(" ".join(lines)))
 

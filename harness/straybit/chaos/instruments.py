@@ -13,7 +13,7 @@ from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, reported
 from straybit.chaos.history.records import STEADY_PROBE, SentOn, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
-from straybit.chaos.workload.connections.store import DataWatch
+from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit.chaos.workload.traffic import GeneratedTraffic
@@ -135,6 +135,10 @@ class InstrumentedSystem(System):
     def watch_own_data(self) -> Sequence[DataWatch]:
         """Read what the user has outside the stores, before a trial."""
         return ()
+
+    def watch_update(self) -> UpdateWatch | None:
+        """Read the values of the user's tables and files instead, before an update."""
+        return None
 
     def find_dead(self, since: float) -> Sequence[str]:
         """Return the nodes that have exited by themselves since then, and that nothing restarts."""

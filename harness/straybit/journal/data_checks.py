@@ -177,6 +177,13 @@ class IsolationCheck(msgspec.Struct, frozen=True, kw_only=True):
     cases: tuple[IsolationCase, ...] = ()
 
 
+class UpdateAmounts(msgspec.Struct, frozen=True, kw_only=True):
+    """How many of the user's values and files an update has `moved`, and how many are nowhere."""
+
+    moved: int = 0
+    not_found: int = 0
+
+
 class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     """`summary` says what was checked. `intact` writes were read back after the recovery.
 
@@ -195,6 +202,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `harmed_stores` are those with lost or wrong data, if there were several stores.
     `emptied_caches` are the stores with `cache` that have lost writes.
     `lost_s` is how many seconds of writes the restore of a backup has lost.
+    `update` is None unless the trial had an update, which may move the user's data.
     """
 
     summary: str
@@ -218,6 +226,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     own_compared: dict[str, int] | None = None
     has_own_harm: bool = False
     possible_losses: tuple[str, ...] = ()
+    update: UpdateAmounts | None = None
 
     @property
     def has_compared(self) -> bool:

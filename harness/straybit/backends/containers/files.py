@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import base64
 import json
+import shutil
 import tarfile
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from functools import cache, partial
 from io import BytesIO
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from posixpath import join, normpath
+from tempfile import TemporaryFile
 from typing import Any
 
 from docker import APIClient
@@ -51,6 +53,37 @@ def read_file(engine: Engine, container: ContainerDetails, path: str) -> tuple[s
             return path, bytearray()
         raise CopyError(str(error)) from None
     raise OSError("it is not a file")
+
+
+def download_file(engine: Engine, container_id: str, path: str, target: Path) -> None:
+    """Copy a regular file of any size to this machine. If it is missing, so is the `target`.
+
+    Raises OSError.
+    """
+
+    def download(api: APIClient) -> None:
+        archive.seek(0)
+        archive.writelines(api.get_archive(container_id, path)[0])
+
+    target.unlink(missing_ok=True)
+    try:
+        with TemporaryFile() as archive:
+            engine.ask(download, "it cannot be copied")
+            archive.seek(0)
+            with tarfile.open(fileobj=archive) as members, target.open("wb") as copy:
+                member = members.next()
+                if not (member and member.isfile() and (content := members.extractfile(member))):
+                    raise OSError("it is not a file")
+                shutil.copyfileobj(content, copy)
+    except (EngineError, tarfile.TarError) as error:
+        if not (isinstance(error, EngineError) and error.reason == "not found"):
+            raise CopyError(str(error)) from None
+
+
+def describe_version(engine: Engine, container_id: str, path: str) -> Hashable:
+    """Return a value that changes with each write to a file. Raises EngineError."""
+    status = _read_status(engine, container_id, path)
+    return status.get("size"), status.get("mtime")
 
 
 def is_folder(engine: Engine, container_id: str, path: str) -> bool:

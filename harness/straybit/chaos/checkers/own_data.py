@@ -4,7 +4,7 @@ Theory of operation.
 The first rules name the differences that no client can have caused, and the wipe of a start.
 The last rule takes any other loss, which is harm unless there is evidence that explains it:
 an expiry, a consumer, a request, the server's count of deletions, or the same without a fault.
-The files of a service come with their rulings.
+The files of a service come with their rulings, and `updates.py` judges what an update has done.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.checkers.stores import nodes_of, service_of_node
+from straybit.chaos.checkers.updates import UpdateLoss, judge_update
 from straybit.chaos.history.own_data import (
     DatasetChange,
     FileFate,
@@ -26,6 +27,7 @@ from straybit.chaos.history.own_data import (
 )
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import Dataset
+from straybit.chaos.history.values import name_change
 
 MIN_DIVERGENCE_S = 2.0
 """Copies that differ for a shorter time may only lag."""
@@ -50,6 +52,8 @@ class DatasetHarm:
     """Where it was, if that does not survive."""
     is_unexplained: bool = False
     """Whether it only lacks an explanation. With an `excuse`, the test then has no verdict."""
+    names: tuple[str, ...] = ()
+    """Those with which `accept_gaps` accepts it, if an update has done it."""
 
     def __str__(self) -> str:
         return f"your {self.dataset.kind} {self.dataset.name} {self.predicate}"
@@ -61,8 +65,12 @@ def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[Datas
         rules = _Rules(change, check, history).in_order()
         if harms := list(filter(None, (rule() for rule in rules))):
             yield min(harms, key=lambda harm: bool(harm.excuse))
+    for loss in judge_update(check):
+        yield _harm_of_update(loss, check)
     for folder in check.files.folders if check.files else ():
-        if folder.evidence:
+        if check.update and folder.place is Place.MOUNT:
+            yield from _judge_migrated_files(folder, check, history)
+        elif folder.evidence:
             yield _harm_to_files(folder, check, history)
     for objects in check.objects.lost if check.objects else ():
         if not objects.is_unused:
@@ -91,6 +99,43 @@ def _harm_to_objects(lost: LostObjects, check: OwnDataCheck) -> DatasetHarm:
         predicate += f", like {lost.count - 1:,} more"
     dataset = Dataset(lost.kind, lost.names[0])
     return DatasetHarm(check.store, dataset, Risk.LOST_OLD_DATA, predicate, may_pass=False)
+
+
+def _harm_of_update(loss: UpdateLoss, check: OwnDataCheck) -> DatasetHarm:
+    excuse = loss.excuse
+    if check.test_writer and loss.names and not excuse:
+        excuse = f"{check.test_writer} may have done that"
+    return DatasetHarm(
+        check.store,
+        loss.dataset,
+        Risk.LOST_OLD_DATA,
+        loss.predicate,
+        excuse=excuse,
+        may_pass=False,
+        place=loss.place,
+        is_unexplained=True,
+        names=loss.names,
+    )
+
+
+def _judge_migrated_files(
+    change: FolderChange, check: OwnDataCheck, history: TrialHistory
+) -> Iterator[DatasetHarm]:
+    """The user can accept what an update does to the files in a volume."""
+    name = name_change(check.owner, change.folder)
+    if check.update is None or name in check.update.accepted:
+        return
+    if change.evidence:
+        yield replace(_harm_to_files(change, check, history), names=(name,))
+    elif change.fate is FileFate.REWRITTEN and not change.disposable:
+        files = count_of(change.count, "file")
+        loss = UpdateLoss(
+            dataset=Dataset("folder", change.folder),
+            predicate=f"in {check.store} has other bytes in {files}, such as {change.example}",
+            names=(name,),
+            excuse="the update may have encoded them anew",
+        )
+        yield _harm_of_update(loss, check)
 
 
 def _harm_to_files(change: FolderChange, check: OwnDataCheck, history: TrialHistory) -> DatasetHarm:

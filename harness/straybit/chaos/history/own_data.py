@@ -7,6 +7,7 @@ from enum import StrEnum
 import msgspec
 
 from straybit.chaos.history.survey import Dataset
+from straybit.chaos.history.values import DatabaseValues
 
 EMPTIED_SHARE = 0.9
 """In a dataset that is only counted or summed, a few new items hide the loss of old ones."""
@@ -155,6 +156,10 @@ class FileFate(StrEnum):
     """The application has made a file of that name again, with other bytes."""
     REPRODUCED = "reproduced"
     """The application has made it again, with the same bytes."""
+    MOVED = "moved"
+    """After an update, its bytes are in another file or in a row."""
+    REWRITTEN = "rewritten"
+    """An update has written other bytes into it."""
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -185,6 +190,9 @@ class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     unused_points: tuple[str, ...] = ()
     """Its volumes without any file. One of them may be meant for what was lost."""
     why_unread: str = ""
+    moved: int = 0
+    vacated: tuple[str, ...] = ()
+    """How many an update has moved, and the first folders that they were in."""
 
 
 class LostObjects(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -214,6 +222,21 @@ class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaul
     started: tuple[str, ...] = ()
     why_unread: str = ""
     """Why some of their requests to the store may not have been seen."""
+
+
+class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """What an update has done to the values of a store or an SQLite file."""
+
+    databases: tuple[DatabaseValues, ...] = ()
+    accepted: tuple[str, ...] = ()
+    """The names in `accept_gaps`."""
+    unread_place: str = ""
+    """A place that may have got values, and could not be read, such as `the table posts`."""
+    discarded_with: Place | None = None
+    """Where the SQLite file was, if the update has discarded that place."""
+    moved_to: str = ""
+    moved_into: Place | None = None
+    """The file that has got its values, and where that is, if it has left a volume."""
 
 
 class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -247,6 +270,13 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     objects: ObjectCheck | None = None
     not_compared: str = ""
     """What else the restore of such a store may lack."""
+    update: UpdateCheck | None = None
+    """Only after an update. The `changes` then only have what could not be read."""
+
+    @property
+    def compared_values(self) -> int:
+        """How many values were looked for after an update."""
+        return sum(one.compared for one in self.update.databases) if self.update else 0
 
     @property
     def owner(self) -> str:

@@ -57,7 +57,7 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
     The nodes have `budget_s` from the time `since` to catch up, and `probing` to take every kind.
     A wait for them is part of the recovery.
     """
-    if observer.workloads is None and not observer.data_watches:
+    if observer.workloads is None and not (observer.data_watches or observer.update_watch):
         return
     history = observer.history
     down = observer.subject.stopped() | observer.cut_off()

@@ -20,7 +20,7 @@ from straybit.chaos.history.records import STEADY_PROBE, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
 from straybit.chaos.trial.forwarding import require_forwarded
-from straybit.chaos.workload.connections.store import DataWatch
+from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
 from straybit.chaos.workload.recorder import Recorder
 from straybit.target import Answer, Notice, State, Step, System
 from straybit_faults.flip import Flip
@@ -209,6 +209,10 @@ class Guard(InstrumentedSystem):
     def watch_own_data(self) -> Sequence[DataWatch]:
         """See InstrumentedSystem."""
         return self._instruments.watch_own_data()
+
+    def watch_update(self) -> UpdateWatch | None:
+        """See InstrumentedSystem."""
+        return self._instruments.watch_update()
 
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""

@@ -39,7 +39,7 @@ from straybit.chaos.trial.deadline import Deadline, load_of
 from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import WorkloadStart
-from straybit.chaos.workload.connections.store import DataWatch
+from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
 from straybit.chaos.workload.recorder import OperationLog, Recorder, next_event
 from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.target import Answer, Backend, State, Step
@@ -78,6 +78,8 @@ class Observer:
         self.workloads: WorkloadSet | None = None
         self.data_watches: list[DataWatch] = []
         """Those outside the stores. The `workloads` have the others."""
+        self.update_watch: UpdateWatch | None = None
+        """Takes the place of those, and of the watches of tables, in a trial with an update."""
         self._system = subject.system
         self._backend = subject.backend
         self._log = log

@@ -30,9 +30,28 @@ def audit_own_data(observer: Observer, audit: Audit, deadline: Deadline) -> None
         for watch in list(watches):
             check = _OwnDataAudit(observer, audit, watch).await_result(deadline)
             checks[check.store] = check
-            if not all(harm.excuse for harm in judge_own_data(check, history)):
+            if _has_harm(check, observer):
                 watches.remove(watch)  # a later repair must not be blamed for it
+    if (update_watch := observer.update_watch) is not None:
+        began = observer.subject.clock.now()
+        for check in update_watch.compare(has_recovered=audit.has_recovered):
+            checks[check.store] = _add_circumstances(check, observer, audit, read_at=began)
+            if _has_harm(checks[check.store], observer):
+                observer.update_watch = None
     history.own_data = tuple(checks.values())
+
+
+def _has_harm(check: OwnDataCheck, observer: Observer) -> bool:
+    return not all(harm.excuse for harm in judge_own_data(check, observer.history))
+
+
+def _add_circumstances(
+    check: OwnDataCheck, observer: Observer, audit: Audit, *, read_at: float
+) -> OwnDataCheck:
+    writer = "a command of the test" if observer.has_run_command() else check.test_writer
+    return msgspec.structs.replace(
+        check, test_writer=writer, has_recovered=audit.has_recovered, read_at=read_at
+    )
 
 
 @dataclass
@@ -70,7 +89,4 @@ class _OwnDataAudit:
     def _compare(self, only: set[str] | None) -> OwnDataCheck:
         began = self.observer.subject.clock.now()
         check = self.watch.compare(away=self.audit.down, only=only)
-        writer = "a command of the test" if self.observer.has_run_command() else check.test_writer
-        return msgspec.structs.replace(
-            check, test_writer=writer, has_recovered=self.audit.has_recovered, read_at=began
-        )
+        return _add_circumstances(check, self.observer, self.audit, read_at=began)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
+from functools import partial
 
 import msgspec
 
@@ -38,7 +39,7 @@ from straybit.chaos.trial.shared import shared_state_of
 from straybit.chaos.trial.states import silent_services
 from straybit.chaos.trial.steps import TrialSteps
 from straybit.chaos.trial.subject import Subject
-from straybit.chaos.trial.workloads import Workloads, WorkloadStart
+from straybit.chaos.trial.workloads import BeginWorkload, Workloads, WorkloadStart
 from straybit.chaos.workload.catalog import WorkloadChoice
 from straybit.environment import LoggingBackend
 from straybit.journal import records
@@ -56,6 +57,10 @@ class _Options(msgspec.Struct, frozen=True, kw_only=True):
     start: float | None
     raises: bool
     workload: WorkloadChoice
+
+
+def _begin_no_workload(has_update: bool) -> WorkloadStart:
+    return WorkloadStart()
 
 
 class Phases:
@@ -260,7 +265,7 @@ class Phases:
     def _start_observing(self) -> None:
         system = self._system
         timeout_s = self._timeout_s("recovered") * self._subject.traits.time_scale
-        begin_workload: Callable[[], WorkloadStart] = WorkloadStart
+        begin_workload: BeginWorkload = _begin_no_workload
         if self._workloads is not None:
             reservation = self._workloads.reserved(
                 self._options.workload, stopped=self._steps.stopped
@@ -268,10 +273,17 @@ class Phases:
             begin_workload = self._cleanup.enter_context(reservation)
         with waiting_for("a steady cluster before the fault", timeout_s):
             problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
-        data_watches = [] if problems else list(system.watch_own_data())
-        workload_start = (
-            WorkloadStart(why_none=problems[0]) if problems else self._store_first(begin_workload)
-        )
+        if problems:
+            update_watch, data_watches = None, []
+            workload_start = WorkloadStart(why_none=problems[0])
+        else:
+            migrates = any(fault.migrates for fault in self._steps.faults)
+            update_watch = system.watch_update() if migrates else None
+            data_watches = [] if update_watch else list(system.watch_own_data())
+            workload_start = self._store_first(partial(begin_workload, update_watch is not None))
+        if update_watch is not None:
+            with self._log.without_workload():
+                update_watch.keep_resting()
 
         list(system.notices())  # discard what was noticed before the trial
         checkpoint = Checkpoint.take(system.backend, system.golden())
@@ -285,6 +297,7 @@ class Phases:
         self.history.unsteady = problems
         observer.use_workload(workload_start)
         observer.data_watches = data_watches
+        observer.update_watch = update_watch
         self._cleanup.enter_context(observer.watching())
         self._suspects = self._subject.earlier.unnoticed_flips[-1:]
         start = self._options.start

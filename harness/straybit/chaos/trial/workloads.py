@@ -54,6 +54,10 @@ class WorkloadStart:
     is_doubt: bool = False
 
 
+BeginWorkload = Callable[[bool], WorkloadStart]
+"""Takes whether an `UpdateWatch` has the tables."""
+
+
 @dataclass
 class StormLoad:
     """What a storm tells its workloads. `seconds` is 0 if it is limited by its rounds."""
@@ -163,13 +167,13 @@ class Workloads:
     @contextmanager
     def reserved(
         self, choice: WorkloadChoice = None, *, stopped: Collection[str] = ()
-    ) -> Iterator[Callable[[], WorkloadStart]]:
+    ) -> Iterator[BeginWorkload]:
         """End the current workload for a new trial, and yield what begins the trial's own.
 
         `stopped` are the nodes that this trial stops.
         """
         if not self._reservation.acquire(blocking=False):
-            yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
+            yield lambda _: WorkloadStart(why_none="that is left to the surrounding trial")
             return
         try:
             if self._storm is None:
@@ -183,15 +187,16 @@ class Workloads:
         for store in () if self._log.active else self.stores_in_use:
             store.adapt(stopped)
 
-    def begin(self, choice: WorkloadChoice = None) -> WorkloadStart:
+    def begin(self, choice: WorkloadChoice = None, has_update: bool = False) -> WorkloadStart:
         """Replace the current workloads by the usual one, and those of the `choice`.
 
         They store their first data. Raises EarlyLossError if a store lacks some of that,
         and InvalidTrial if one must not be written.
         In a storm, the current ones go on instead.
+        With `has_update`, the stores whose values an `UpdateWatch` compares get no watch.
         """
         if self._storm is not None and self.current is not None:
-            return self._begin_next_round(self.current, self._storm)
+            return self._begin_next_round(self.current, self._storm, has_update)
         self.check_and_end()
         if not self.max_writes:
             return _TURNED_OFF
@@ -215,10 +220,13 @@ class Workloads:
                 raise LaggingReplicaError(str(error)) from None
             return WorkloadStart(why_none=str(error), is_doubt=must_work)
         surveys = (store.survey(self._log.cut_off()) for store in self.stores_in_use)
-        return self._start(workloads, tuple(filter(None, surveys)), self._watch_own_data())
+        return self._start(
+            workloads, tuple(filter(None, surveys)), self._watch_own_data(has_update)
+        )
 
-    def _watch_own_data(self) -> list[DataWatch]:
-        watches = (store.watch_own_data(self._log.cut_off()) for store in self.stores_in_use)
+    def _watch_own_data(self, has_update: bool) -> list[DataWatch]:
+        stores = (store for store in self.stores_in_use if not (has_update and store.has_values))
+        watches = (store.watch_own_data(self._log.cut_off()) for store in stores)
         return list(filter(None, watches))
 
     def _review_rooms(self) -> str:
@@ -226,7 +234,9 @@ class Workloads:
         stores = () if self._log.active else self.stores_in_use
         return next(filter(None, (store.review_room() for store in stores)), "")
 
-    def _begin_next_round(self, workloads: WorkloadSet, storm: StormLoad) -> WorkloadStart:
+    def _begin_next_round(
+        self, workloads: WorkloadSet, storm: StormLoad, has_update: bool
+    ) -> WorkloadStart:
         workloads.goes_on = not storm.is_last_round
         workloads.release()
         if objection := self._review_rooms():
@@ -239,7 +249,7 @@ class Workloads:
                 on_each_store(lambda workload: workload.next_round(round_), of_one_type)
         except NotReadyError as error:
             return WorkloadStart(why_none=str(error), is_doubt=True)
-        workloads.data_watches = self._watch_own_data()
+        workloads.data_watches = self._watch_own_data(has_update)
         workloads.start()
         return WorkloadStart(workloads)
 

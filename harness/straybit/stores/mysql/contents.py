@@ -113,7 +113,7 @@ def count_edits(records: _Records, dataset: Dataset) -> Edits:
     status = Counter({row["Variable_name"].lower(): int(row["Value"]) for row in records(_STATUS)})
     alterations = status["com_alter_table"]
     edits = Edits(updated=alterations * MANY, drops=sum(status[name] for name in _DROPS))
-    times = records(_fill(_TIMES, dataset))
+    times = records(fill_in(_TIMES, dataset))
     if not times or times[0]["idle_s"] is None or times[0]["idle_s"] > status["uptime"]:
         return edits
     removed = status["handler_delete"] if any(status[name] for name in _DELETIONS) else 0
@@ -126,7 +126,7 @@ def read_texts(records: _Records, dataset: Dataset) -> Iterator[str]:
     names = _text_columns(records, dataset)
     columns = ", ".join(f"left({name}, {MAX_TEXT_LENGTH}) AS {name}" for name in names)
     if names:
-        table = ".".join(map(_name, dataset.path))
+        table = ".".join(map(quote_name, dataset.path))
         yield from _texts_in(records(f"SELECT {columns} FROM {table} LIMIT {MAX_TEXT_ROWS}"))
 
 
@@ -134,7 +134,7 @@ def find_texts(records: _Records, dataset: Dataset, marker: str) -> list[FoundTe
     """See `TextFinder`."""
     if not (names := _text_columns(records, dataset)):
         return []
-    table = ".".join(map(_name, dataset.path))
+    table = ".".join(map(quote_name, dataset.path))
     columns = ", ".join(f"cast({name} AS binary)" for name in names)
     row = f"concat_ws(' ', {columns})"
     start = f"locate(x'{marker.encode().hex()}', {row})"
@@ -147,8 +147,8 @@ def _text_columns(records: _Records, dataset: Dataset) -> list[str]:
     if dataset.settings["engine"].upper() not in _LOCAL_ENGINES:
         return []
     records(_SESSION)
-    stored = records(f"SHOW COLUMNS FROM {'.'.join(map(_name, dataset.path))}")
-    return [_name(one["Field"]) for one in stored if _TEXT_TYPES.search(str(one["Type"]))]
+    stored = records(f"SHOW COLUMNS FROM {'.'.join(map(quote_name, dataset.path))}")
+    return [quote_name(one["Field"]) for one in stored if _TEXT_TYPES.search(str(one["Type"]))]
 
 
 def _texts_in(rows: Sequence[Mapping[str, Any]]) -> Iterator[str]:
@@ -163,25 +163,31 @@ def has_hidden_writer(records: _Records, dataset: Dataset) -> bool:
 
 
 def _exists(records: _Records, source: str, dataset: Dataset) -> bool:
-    return bool(records(f"SELECT 1 FROM information_schema.{_fill(source, dataset)} LIMIT 1"))
+    return bool(records(f"SELECT 1 FROM information_schema.{fill_in(source, dataset)} LIMIT 1"))
 
 
-def _fill(template: str, dataset: Dataset) -> str:
+def fill_in(template: str, dataset: Dataset) -> str:
+    """Return a query with the `schema` and the `table` of a dataset as literals."""
     schema, table = (f"x'{name.encode().hex()}'" for name in dataset.path)
     return template.format(schema=schema, table=table)
 
 
-def _find_table(records: _Records, dataset: Dataset) -> _Table:
+def begin_reading(records: _Records, dataset: Dataset) -> str:
+    """Prepare the session for reading, and return a table's name as SQL needs it."""
     if (engine := dataset.settings["engine"]).upper() not in _LOCAL_ENGINES:
         raise OSError(f"straybit reads no table with the engine {engine}")
     records(_SESSION)
-    table = ".".join(map(_name, dataset.path))
+    return ".".join(map(quote_name, dataset.path))
+
+
+def _find_table(records: _Records, dataset: Dataset) -> _Table:
+    table = begin_reading(records, dataset)
     indexed = records(f"SHOW INDEX FROM {table} WHERE Key_name = 'PRIMARY'")
     stored = records(f"SHOW COLUMNS FROM {table} WHERE Extra NOT LIKE '%VIRTUAL%'")
     return _Table(
         table,
-        key=[f"t.{_name(column['Column_name'])}" for column in indexed],
-        types={f"t.{_name(column['Field'])}": str(column["Type"]) for column in stored},
+        key=[f"t.{quote_name(column['Column_name'])}" for column in indexed],
+        types={f"t.{quote_name(column['Field'])}": str(column["Type"]) for column in stored},
     )
 
 
@@ -217,7 +223,7 @@ def _find_identity(records: _Records, dataset: Dataset) -> Hashable:
         with suppress(RefusedError):
             for row in records(f"SELECT table_id AS id FROM {source} WHERE name = {name}"):
                 return int(row["id"])
-    return tuple(row["created"] for row in records(_fill(_TIMES, dataset)))
+    return tuple(row["created"] for row in records(fill_in(_TIMES, dataset)))
 
 
 def _read_expiries(records: _Records, table: _Table, sample: Sample) -> Expiries:
@@ -248,5 +254,6 @@ def _hash(columns: Sequence[str]) -> str:
     return f"left(sha2(concat_ws(',', {', '.join(hashes)}), 256), 24)"
 
 
-def _name(name: str) -> str:
+def quote_name(name: str) -> str:
+    """Return a name as SQL needs it."""
     return f"`{name.replace('`', '``')}`"

@@ -24,6 +24,7 @@ from straybit.stores.mysql.contents import (
 )
 from straybit.stores.mysql.objects import list_objects
 from straybit.stores.mysql.survey import MysqlSurveyor
+from straybit.stores.mysql.values import select_cells
 from straybit.stores.own_data.buckets import Buckets
 from straybit.stores.own_data.contents import (
     EditCounter,
@@ -35,6 +36,7 @@ from straybit.stores.own_data.contents import (
     TableReader,
 )
 from straybit.stores.own_data.objects import Inventory, ObjectReader
+from straybit.stores.own_data.values.tables import Row, TableRows, ValueReader, fetch_batches
 from straybit.stores.references import LoginSource
 from straybit.stores.settings import DEFAULT, Count, StoreSettings
 from straybit.stores.sql import NoTableError, SqlResult
@@ -108,6 +110,7 @@ class MysqlDriver(
     Summarizer,
     EditCounter,
     ObjectReader,
+    ValueReader,
 ):
     """A replica would take the writes of root, and never pass them on, so it is sent none.
 
@@ -347,6 +350,25 @@ class MysqlDriver(
     ) -> Buckets:
         """See Summarizer."""
         return summarize_table(self._records, dataset, count=count, timeout_s=timeout_s)
+
+    @contextmanager
+    def read_rows(self, dataset: Dataset) -> Iterator[TableRows]:
+        """See ValueReader. The cursor keeps no rows."""
+        with self._in_one_session():
+            columns, query = select_cells(self._records, dataset)
+            with self._request() as connection:
+                cursor = connection.cursor(pymysql.cursors.SSCursor)
+                cursor.execute(query)
+
+            def fetch(count: int) -> Sequence[Row]:
+                with self._request():
+                    return cursor.fetchmany(count)
+
+            try:
+                yield TableRows(columns, fetch_batches(fetch))
+            except BaseException:
+                self._disconnect()  # the rest of the reply is still on its way
+                raise
 
     def count_edits(self, dataset: Dataset) -> Edits:
         """See EditCounter."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
 
 HORIZON_S = 3_600
 """A row that expires later than this is owed after any trial."""
@@ -43,3 +45,15 @@ def select_expiries(table: str, times: Iterable[str], *, now: str, max_rows: int
 def count_expired(expiries: Expiries, after_s: float) -> int:
     """Return how many rows have expired by some time after their reading."""
     return sum(amount for due, amount in expiries.items() if due <= after_s + 1)
+
+
+def is_due(time: str, horizon: datetime) -> bool:
+    """Return whether a text is a time before the horizon. One without a zone is in UTC."""
+    with suppress(ValueError):
+        number = float(time)
+        seconds = number / 1000 if number > _MAX_SECONDS else number
+        return _YEAR_2001 < seconds < horizon.timestamp()
+    with suppress(ValueError, OverflowError):
+        moment = datetime.fromisoformat(time)
+        return moment.replace(tzinfo=moment.tzinfo or UTC) < horizon
+    return False

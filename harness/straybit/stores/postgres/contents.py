@@ -129,7 +129,7 @@ def summarize_table(
 
 def count_edits(ask: _Ask, dataset: Dataset) -> Edits:
     """See `EditCounter`. A clean restart keeps the counts."""
-    ((is_counting, drops, deleted, updated),) = ask(_EDITS + _name_table(dataset)).rows
+    ((is_counting, drops, deleted, updated),) = ask(_EDITS + name_table(dataset)).rows
     if not is_counting:
         raise OSError("`track_counts` is off")
     return Edits(removed=int(deleted), updated=int(updated), drops=drops)
@@ -167,14 +167,20 @@ def has_hidden_writer(ask: _Ask, dataset: Dataset) -> bool:
     return bool(_ask_about(ask, dataset, _HIDDEN_WRITER)[0])
 
 
-def _name_table(dataset: Dataset) -> str:
+def find_sql_name(ask: _Ask, dataset: Dataset) -> str:
+    """Prepare the session for reading, and return a table's name as SQL needs it."""
+    return _ask_about(ask, dataset, "SELECT format('%I.%I', nspname, relname)")[0]
+
+
+def name_table(dataset: Dataset) -> str:
+    """Return the end of a query in which `c` is a table's row of `pg_class`."""
     _, schema, name = dataset.path
     return _NAMED.format(schema=_text(schema), table=_text(name))
 
 
 def _ask_about(ask: _Ask, dataset: Dataset, selection: str) -> Sequence[str]:
     ask(_SESSION)
-    rows, _ = ask(selection + _name_table(dataset))
+    rows, _ = ask(selection + name_table(dataset))
     if not rows:
         raise MissingDatasetError
     return rows[0]

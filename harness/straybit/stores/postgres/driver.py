@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import ClassVar, Literal
 
@@ -32,6 +32,7 @@ from straybit.stores.own_data.contents import (
     TableReader,
 )
 from straybit.stores.own_data.objects import Inventory, ObjectReader
+from straybit.stores.own_data.values.tables import TableRows, ValueReader
 from straybit.stores.postgres import objects, patroni
 from straybit.stores.postgres.contents import (
     count_edits,
@@ -42,6 +43,7 @@ from straybit.stores.postgres.contents import (
     summarize_table,
 )
 from straybit.stores.postgres.survey import DATABASES, PostgresSurveyor
+from straybit.stores.postgres.values import open_rows
 from straybit.stores.references import LoginSource
 from straybit.stores.settings import DEFAULT, Port, StoreSettings
 from straybit.stores.sql import NoTableError, SqlResult
@@ -182,6 +184,7 @@ class PostgresDriver(
     Summarizer,
     EditCounter,
     ObjectReader,
+    ValueReader,
 ):
     """A standby answers reads, and refuses writes."""
 
@@ -277,6 +280,18 @@ class PostgresDriver(
         """See Summarizer."""
         self._move_to(dataset)
         return summarize_table(self.ask, dataset, sample, count=count, timeout_s=timeout_s)
+
+    @contextmanager
+    def read_rows(self, dataset: Dataset) -> Iterator[TableRows]:
+        """See ValueReader."""
+        self._move_to(dataset)
+        with self._in_one_session():
+            try:
+                yield open_rows(self.ask, dataset)
+                self.ask("COMMIT")
+            except BaseException:
+                self._disconnect()  # its transaction has not ended
+                raise
 
     def count_edits(self, dataset: Dataset) -> Edits:
         """See EditCounter."""

@@ -15,6 +15,7 @@ from straybit.chaos.checkers.data.own_files import (
     describe_warnings,
     lacks_data,
 )
+from straybit.chaos.checkers.data.own_values import count_update, describe_values
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext, Risk
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.checkers.own_data import DatasetHarm, judge_own_data, was_left_behind
@@ -124,7 +125,10 @@ class OwnDataFindings(DataFindings):
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
         """See DataFindings."""
         checks = self.history.own_data
-        amounts = {one.store: describe_files(one) or _describe_amount(one) for one in checks}
+        amounts = {
+            one.store: describe_files(one) or describe_values(one) or _describe_amount(one)
+            for one in checks
+        }
         doubts = [*self._describe_doubts(), *self._describe_idle_wipes()]
         doubts += [line for one in checks for line in describe_warnings(one)]
         doubts += [line for one in checks for line in _describe_objects(one)]
@@ -142,6 +146,7 @@ class OwnDataFindings(DataFindings):
             own_unread=tuple(unread),
             own_intact=count_compared(checks),
             has_no_data=is_empty,
+            update=count_update(checks),
         )
 
     def _describe_doubts(self) -> Iterator[str]:

@@ -17,6 +17,7 @@ def count_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
     counts = Counter[str]()
     for check in checks:
         counts[check.item] += sum(change.compared for change in check.changes)
+        counts[check.item] += check.compared_values
         if check.files and not check.files.why_unread:
             counts[check.item] += check.files.at_rest
     return dict(+counts)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.chaos.checkers.messages.wording import count_of
-from straybit.chaos.history.own_data import FileCheck, OwnDataCheck
+from straybit.chaos.history.own_data import FileCheck, FileFate, OwnDataCheck
 
 MAX_FOLDERS = 4
 NO_DATA_YET = (
@@ -26,6 +26,8 @@ def describe_files(check: OwnDataCheck) -> str:
         line = f"straybit found no files at rest in {check.store}"
     if files.why_unread:
         line = f"in {check.store}, the last trial compared no files"
+    if files.moved:
+        line += f"; {files.moved:,} moved"
     return "; ".join([line, *check.omissions, *_describe_disposable(files)])
 
 
@@ -37,18 +39,20 @@ def _describe_disposable(files: FileCheck) -> Iterator[str]:
                 change.example if change.count == 1 else change.folder
             )
     for reason, names in by_reason.items():
-        yield f"disposable: {_list_some(names)} ({reason})"
+        yield f"disposable: {list_some(names)} ({reason})"
 
 
 def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
     """Yield a sentence about the lost files that have no ruling, as in the histories of 0.10."""
     changes = check.files.folders if check.files else ()
-    if folders := [one.folder for one in changes if not (one.evidence or one.disposable)]:
-        names = _list_some(folders)
+    lost = (one for one in changes if one.fate is not FileFate.REWRITTEN)
+    if folders := [one.folder for one in lost if not (one.evidence or one.disposable)]:
+        names = list_some(folders)
         yield f"{check.store} lost files in {names}, and straybit cannot tell whether that is harm"
 
 
-def _list_some(names: Iterable[str]) -> str:
+def list_some(names: Iterable[str]) -> str:
+    """Return the first few different names as a phrase."""
     unique = list(dict.fromkeys(names))
     return ", ".join(unique[:MAX_FOLDERS]) + " and more" * (len(unique) > MAX_FOLDERS)
 
@@ -56,7 +60,12 @@ def _list_some(names: Iterable[str]) -> str:
 def count_compared(checks: Sequence[OwnDataCheck]) -> int:
     """Count the files and the rows of SQLite. A store has the workload's data to show for it."""
     files = sum(one.files.at_rest for one in checks if one.files and not one.files.why_unread)
-    return files + sum(change.sampled for one in checks if one.service for change in one.changes)
+    values = sum(one.compared_values for one in checks if one.service)
+    return (
+        files
+        + values
+        + sum(change.sampled for one in checks if one.service for change in one.changes)
+    )
 
 
 def lacks_data(checks: Sequence[OwnDataCheck]) -> bool:
@@ -66,4 +75,4 @@ def lacks_data(checks: Sequence[OwnDataCheck]) -> bool:
     changes = [change for one in checks for change in one.changes]
     has_items = any(change.sampled or change.size or change.why_unread for change in changes)
     has_files = any(one.files.in_mounts or one.files.why_unread for one in checks if one.files)
-    return not (has_items or has_files)
+    return not (has_items or has_files or any(one.compared_values for one in checks))

@@ -44,6 +44,16 @@ class DataWatch(Protocol):
         """
 
 
+class UpdateWatch(Protocol):
+    """Remembers the values of the user's tables and files, which an update may move."""
+
+    def keep_resting(self) -> None:
+        """Read them again before the update, and expect only those that have stayed."""
+
+    def compare(self, *, has_recovered: bool) -> Sequence[OwnDataCheck]:
+        """Look for them everywhere. Return a check for each place that they came from."""
+
+
 @dataclass(eq=False)
 class UsersProxy:
     """A balancer or a pooler in front of a store."""
@@ -138,6 +148,8 @@ class Store:
     """`connect` takes their names, too."""
     watch_own_data: Callable[[Collection[str]], DataWatch | None] = lambda _: None
     """Reads the datasets of the last survey, apart from the given nodes, if the user wants that."""
+    has_values: bool = False
+    """Whether an `UpdateWatch` takes the place of that watch in a trial with an update."""
     adapt: Callable[[Collection[str]], None] = lambda _: None
     """Gets the nodes that the next trial stops, and chooses the settings that are `auto`."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)

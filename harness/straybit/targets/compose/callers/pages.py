@@ -7,6 +7,7 @@ import socket
 import ssl
 import time
 from contextlib import closing, suppress
+from enum import Enum, auto
 from functools import cached_property, partial
 from http import HTTPStatus
 
@@ -22,6 +23,14 @@ MAX_JSON_BYTES = 8 << 20
 """An OpenAPI file can only be parsed as a whole."""
 
 
+class PageBody(Enum):
+    """The types of page whose body is read. Each includes the one before it."""
+
+    HTML = auto()
+    JSON = auto()
+    ANY = auto()
+
+
 class PageClient:
     """Finds out by itself which ports speak TLS, and verifies no certificate."""
 
@@ -29,9 +38,9 @@ class PageClient:
         self._services = services
         self._needs_tls: dict[tuple[str, int, str], bool] = {}
 
-    def get(self, container: str, page: Page, *, reads_json: bool = False) -> PageAnswer:
+    def get(self, container: str, page: Page, *, reads: PageBody = PageBody.HTML) -> PageAnswer:
         """Return the answer, without following a redirection. Raises OSError."""
-        send = partial(self._send, container, page, reads_json=reads_json)
+        send = partial(self._send, container, page, reads=reads)
         place = _place_of(container, page)
         if place in self._needs_tls:
             return send(over_tls=self._needs_tls[place])
@@ -106,7 +115,7 @@ class PageClient:
         """Return whether this is the port of Traefik's own API, which has no other routes."""
         with suppress(OSError):
             version = self._send(
-                container, Page(port, "/api/version"), over_tls=False, reads_json=True
+                container, Page(port, "/api/version"), over_tls=False, reads=PageBody.JSON
             )
             return '"Codename"' in version.body
         return False
@@ -130,7 +139,7 @@ class PageClient:
         return port if port in published else by_outer.get(port, port)
 
     def _send(
-        self, container: str, page: Page, *, over_tls: bool, reads_json: bool = False
+        self, container: str, page: Page, *, over_tls: bool, reads: PageBody = PageBody.HTML
     ) -> PageAnswer:
         service = service_of(container)
         port = self.inner_port(service, page.port)
@@ -147,7 +156,7 @@ class PageClient:
             try:
                 connection.request("GET", page.path, headers={"Host": host, "Accept": "*/*"})
                 with connection.getresponse() as reply:
-                    return _read(reply, reads_json=reads_json)
+                    return _read(reply, reads=reads)
             except http.client.RemoteDisconnected:
                 raise OSError("the connection was closed without a reply") from None
             except http.client.HTTPException:
@@ -167,10 +176,10 @@ def _find_upgrade(page: Page, answer: PageAnswer) -> int:
     return 0
 
 
-def _read(reply: http.client.HTTPResponse, *, reads_json: bool) -> PageAnswer:
+def _read(reply: http.client.HTTPResponse, *, reads: PageBody) -> PageAnswer:
     media_type = reply.getheader("Content-Type", "").partition(";")[0].strip().lower()
     limit = MAX_HTML_BYTES if "html" in media_type else 0
-    if reads_json and "json" in media_type:
+    if reads is PageBody.ANY or (reads is PageBody.JSON and "json" in media_type):
         limit = MAX_JSON_BYTES
     body = bytearray()
     deadline = time.monotonic() + GET_TIMEOUT_S  # a stream of events never ends

@@ -21,7 +21,7 @@ from urllib.parse import urljoin, urlsplit
 from straybit.backends.clock import LIVE
 from straybit.quoting import gate
 from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
-from straybit.targets.compose.callers.pages import PageClient
+from straybit.targets.compose.callers.pages import PageBody, PageClient
 from straybit.targets.compose.description.callers import Page
 from straybit.targets.compose.drafting.page_hints import ApiPages, is_harmless, links_in
 from straybit.waiting import waiting_for
@@ -228,7 +228,8 @@ class PageSearch:
         """Return None for a failure."""
         began = LIVE.now()
         try:
-            answer = self._client.get(self._service, page, reads_json=self._guard is None)
+            reads = PageBody.JSON if self._guard is None else PageBody.HTML
+            answer = self._client.get(self._service, page, reads=reads)
         except OSError:
             return None
         finally:

@@ -10,10 +10,12 @@ from posixpath import dirname
 from straybit.chaos.checkers.data.own import MAX_LINES, OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.own_data import CRASHES, DatasetHarm
+from straybit.chaos.checkers.own_data import CRASHES, DatasetHarm, judge_own_data
 from straybit.chaos.checkers.recovery import check_recovery
+from straybit.chaos.gaps import format_acceptance
 from straybit.chaos.history.advice import CauseLine, RemedyLine, remedy_lines
 from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.evidence.original_data import ServiceFolder
@@ -33,7 +35,8 @@ class OwnDataAdvice:
         self._harms = [
             harm
             for harm in OwnDataFindings(findings.history).proven
-            if survey and harm.store == survey.name and harm.risk in risks and not harm.wipe
+            if survey and harm.store == survey.name and harm.risk in risks
+            if not (harm.wipe or harm.names)
         ]
 
     def _flaw_behind(self, harm: DatasetHarm) -> str:
@@ -84,7 +87,28 @@ def explain_application(
         check = checks[store]
         yield from _explain_wipes(harms)
         yield from explain_places(harms, check, suggest_volumes)
-        yield from suggest_exemption(harms, check)
+        yield from _explain_abandoned(check)
+        yield from suggest_exemption([harm for harm in harms if not harm.names], check)
+    if any(harm.names for harms in by_store.values() for harm in harms):
+        yield from _suggest_acceptance(findings.history)
+
+
+def _explain_abandoned(check: OwnDataCheck) -> Iterator[str]:
+    for database in check.update.databases if check.update else ():
+        if database.is_abandoned:
+            old, new = database.name, database.twin
+            yield CauseLine(f"the new version looks for its data in {new}, and not in {old}.")
+            yield RemedyLine(f"set its location back to {old}, or move the data before the update.")
+
+
+def _suggest_acceptance(history: TrialHistory) -> Iterator[str]:
+    """The line also has the names of the gaps, so that one edit is enough."""
+    checks = history.own_data
+    names = [name for check in checks if check.update for name in check.update.accepted]
+    harms = (harm for check in checks for harm in judge_own_data(check, history))
+    names += (name for harm in harms for name in harm.names)
+    yield "If the update is meant to do that, write in x-straybit:"
+    yield f"    {format_acceptance(dict.fromkeys(names))}"
 
 
 def suggest_exemption(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
@@ -104,7 +128,8 @@ def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
 
 
 def _is_of_application(harm: DatasetHarm, check: OwnDataCheck) -> bool:
-    return bool(check.service or harm.wipe)
+    is_abandoned = check.update and any(one.is_abandoned for one in check.update.databases)
+    return bool(check.service or harm.wipe or harm.names or is_abandoned)
 
 
 def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[str]:

@@ -10,7 +10,7 @@ from functools import cached_property, partial
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
-from straybit.chaos.workload.connections.store import DataWatch
+from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
 from straybit.stores.own_data.sqlite import read_texts
 from straybit.targets.compose.attach.trial_links import ComposeLinks
 from straybit.targets.compose.containers.image import proxy_image
@@ -26,6 +26,7 @@ from straybit.targets.compose.own_data.reader import (
     read_sqlite,
     reading_files,
 )
+from straybit.targets.compose.own_data.update.watch import ApplicationUpdate, Study
 from straybit.targets.compose.own_data.witness import StoreTraffic, StoreWitness
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.store_drivers.starts import is_store
@@ -69,7 +70,7 @@ class ApplicationData:
             self._spared = {}
 
     def take_censuses(
-        self, names: Sequence[str], *, with_digests: bool = False
+        self, names: Sequence[str], *, study: Study = lambda _name, _reader, census: census
     ) -> dict[str, Census | str]:
         """Return that of each container, or why it has none. A shared volume is in the first."""
         services = self._services
@@ -83,7 +84,7 @@ class ApplicationData:
                 storages = list_storages(services, details, without=without)
                 with reading_files(services, name, details, self._image) as reader:
                     census = reader.take_census(storages, exempt)
-                    results[name] = reader.add_digests(census) if with_digests else census
+                    results[name] = study(name, reader, census)
             except BackendError as error:
                 results[name] = str(error)
 
@@ -126,27 +127,32 @@ class ApplicationData:
         """Read all before a trial. The files come last, since their watch may restart a service."""
         if not (names := self._names):
             return []
-        callers = self._services.description.callers
         databases: list[DataWatch] = []
         files = []
-        for name, census in self.take_censuses(names, with_digests=True).items():
+        censuses = self.take_censuses(names, study=lambda _, reader, one: reader.add_digests(one))
+        for name, census in censuses.items():
             if isinstance(census, Census):
                 databases += [
                     DatabaseWatch(one, census) for one in self._databases_in(name, census)
                 ]
-            files.append(self.watch_files(name, census, callers))
+            files.append(self.watch_files(name, census))
         return [*databases, *files]
 
+    def watch_update(self) -> UpdateWatch:
+        """Read all values and files before a trial with an update."""
+        stores = [store for store in self._stores if store.data.has_values]
+        return ApplicationUpdate(self._services, self, stores=stores, names=self._names)
+
     def watch_files(
-        self, name: str, census: Census | str, callers: Mapping[str, CallerSettings]
+        self, name: str, census: Census | str, callers: Mapping[str, CallerSettings] | None = None
     ) -> FileWatch:
-        """Return the watch of one container's files. `callers` tell when that works."""
+        """Return the watch of one container's files. Other `callers` may tell when that works."""
         return FileWatch(
             store=name,
             services=self._services,
             before=self._histories[name].add(census) if isinstance(census, Census) else None,
             why_unread=census if isinstance(census, str) else "",
-            callers=callers,
+            callers=self._services.description.callers if callers is None else callers,
             open_reader=partial(self.open_reader, name),
             read_rows=self._read_rows,
             take_census=partial(self._take_census_again, name),

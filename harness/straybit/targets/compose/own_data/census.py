@@ -42,6 +42,8 @@ class Census:
     all_files: Mapping[str, FileStatus]
     databases: Collection[str] = ()
     digests: Mapping[str, str | None] = field(default_factory=dict)
+    shipped: Collection[str] = ()
+    """The files whose bytes the image has, too. Only a census before an update knows them."""
     exempt: Sequence[str] = ()
     started: int = 0
     is_complete: bool = True
@@ -106,6 +108,11 @@ class Census:
         parts = filter(None, (self.all_files.get(path + one) for one in _BESIDE_DATABASE))
         return sum(status.size for status in parts)
 
+    def last_write_to_database(self, path: str) -> int:
+        """Return when it was last written. With a write-ahead log, a reader writes, too."""
+        parts = filter(None, (self.all_files.get(path + one) for one in _BESIDE_DATABASE))
+        return max((status.written for status in parts), default=0)
+
     def folder_of(self, path: str, is_new: Callable[[str], bool]) -> str:
         """Return the folder that a file belongs to, where a volume would keep it.
 
@@ -130,11 +137,14 @@ def choose_hashed(census: Census) -> set[str]:
     unkept = (path for path in files if census.place_of(path) is not Place.MOUNT)
     at_risk = [path for path in unkept if not conventions.why_disposable(path)]
     spread = sorted(files, key=lambda path: zlib.crc32(path.encode()))
-    sample = islice(_fitting(spread, files, MAX_HASHED_BYTES), MAX_HASHED_FILES)
-    return {*sample, *_fitting(at_risk, files, MAX_HASHED_BYTES_AT_RISK)}
+    sample = islice(choose_fitting(spread, files, MAX_HASHED_BYTES), MAX_HASHED_FILES)
+    return {*sample, *choose_fitting(at_risk, files, MAX_HASHED_BYTES_AT_RISK)}
 
 
-def _fitting(paths: Iterable[str], files: Mapping[str, FileStatus], left: int) -> Iterator[str]:
+def choose_fitting(
+    paths: Iterable[str], files: Mapping[str, FileStatus], left: int
+) -> Iterator[str]:
+    """Yield files for as long as they fit into the bytes that are `left`."""
     for path in paths:
         if files[path].size <= left:
             left -= files[path].size

@@ -10,7 +10,7 @@ and what it deletes without a crash. A rule that needs this asks for it, and is 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import groupby, islice
@@ -66,6 +66,10 @@ class Disposal:
     after: Aftermath
     list_now: Callable[[], Census]
     must_keep: Callable[[str], bool]
+
+    def find_fates(self) -> Iterator[tuple[str, FileFate]]:
+        """Yield each file that is not as it was."""
+        return self.before.find_fates(self.after)
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
         """Return the ruling on one file, or without a `trace` maybe a question."""
@@ -140,7 +144,7 @@ class Disposal:
     ) -> Ruling | Question:
         if self._newer_parts_of_log(path):
             return Ruling(disposable="a log that was rotated")
-        if self.before.census.files[path] in self._arrivals:
+        if self._was_renamed(path):
             return Ruling(disposable="it was moved")
         if fate is FileFate.MISSING:
             return Ruling() if path in self.before.new else self._rule_on_missing(path, trace)
@@ -155,7 +159,7 @@ class Disposal:
         if collection not in self._now.collections:
             return Ruling(evidence="and nothing else is left in its folder")
         housekeeping = Ruling(disposable="the application also deletes some there without a crash")
-        if not self.after.had_crash and collection in self._with_old_files:
+        if self._is_tidied_at_each_start(collection):
             return housekeeping
         if collection in self.before.weeded:
             return housekeeping
@@ -166,6 +170,13 @@ class Disposal:
         return Ruling(evidence="and nothing shows that to be housekeeping")
 
     # -- what the rules ask ------------------------------------------------------------------------
+
+    def _was_renamed(self, path: str) -> bool:
+        return self.before.census.files[path] in self._arrivals
+
+    def _is_tidied_at_each_start(self, collection: str) -> bool:
+        """Without a crash, only the application can have deleted some of its files."""
+        return not self.after.had_crash and collection in self._with_old_files
 
     @cached_property
     def _conventions(self) -> Conventions:

@@ -20,6 +20,7 @@ from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.description.own_data import OwnDataSettings
 from straybit.targets.compose.own_data.census import LAYER, Census
 from straybit.targets.compose.own_data.disposal import (
+    MAX_FOLDERS,
     NOT_MADE_AGAIN,
     Disposal,
     Question,
@@ -34,6 +35,9 @@ from straybit.targets.compose.own_data.restart import RestartExperiment
 
 MAX_REBUILD_S = 120.0
 """How long straybit waits for a busy new container to make its lost files again."""
+
+NewDisposal = Callable[..., Disposal]
+"""Takes the arguments of `Disposal`."""
 
 
 def find_discarded(services: ComposeServices, census: Census, now: ContainerDetails) -> set[str]:
@@ -97,13 +101,17 @@ class FileWatch:
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
         """See `DataWatch`."""
+        return self.compare_by(Disposal)
+
+    def compare_by(self, new_disposal: NewDisposal, *, now: Census | None = None) -> OwnDataCheck:
+        """Compare by other rules. `now` is a census of the container's present mounts."""
         files = FileCheck(why_unread=self.why_unread)
         omissions: tuple[str, ...] = ()
         if (before := self.before) is not None:
             if not before.census.is_complete:
                 omissions = (f"it lists up to {MAX_FILES:,}, and none whose name is not UTF-8",)
             try:
-                files = self._compare(before)
+                files = self._summarize(before, self.judge(before, new_disposal, now=now))
             except BackendError as error:
                 files = FileCheck(why_unread=str(error))
         if exempt := self._settings.exempt:
@@ -116,33 +124,44 @@ class FileWatch:
             omissions=omissions,
         )
 
-    def _compare(self, before: FilesBefore) -> FileCheck:
+    def _summarize(self, before: FilesBefore, judgement: Judgement) -> FileCheck:
         census = before.census
-        fates, rulings, new_folders = self.judge(before)
+        fates, rulings, new_folders = judgement
         used = set(map(census.point_of, census.all_files))
         lasting = [point for point, one in census.storages.items() if one.place is Place.MOUNT]
+        moved = [path for path, fate in fates.items() if fate is FileFate.MOVED]
+        vacated = {census.folder_of(path, new_folders.__contains__) for path in moved}
         return FileCheck(
             at_rest=len(before.resting),
             in_mounts=sum(census.place_of(path) is Place.MOUNT for path in before.resting),
             hashed=sum(bool(census.digests.get(path)) for path in before.resting),
             folders=group_by_folder(census, fates, rulings, new_folders.__contains__),
             unused_points=tuple(point for point in lasting if point not in used),
+            moved=len(moved),
+            vacated=tuple(sorted(vacated)[:MAX_FOLDERS]),
         )
 
-    def judge(self, before: FilesBefore) -> Judgement:
+    def judge(
+        self,
+        before: FilesBefore,
+        new_disposal: NewDisposal = Disposal,
+        *,
+        now: Census | None = None,
+    ) -> Judgement:
         """Decide what has become of these files. Raises BackendError."""
         census = before.census
         with self.open_reader() as reader:
-            disposal, fates = self._look_until_settled(before, reader)
+            look = partial(self._look, before, reader, new_disposal, now)
+            disposal, fates = self._look_until_settled(look, reader)
             answers = {path: disposal.rule(path, fate, None) for path, fate in fates.items()}
             questions = {path: one for path, one in answers.items() if isinstance(one, Question)}
-            now = disposal.list_now() if questions else census
+            latest = disposal.list_now() if questions else census
             in_layer = [path for path in fates if census.point_of(path) == LAYER]
             new_folders = self._find_new_folders(in_layer, reader)
         named = self._find_named(before, disposal.after)
 
         if questions:
-            trace = self._restart(now, questions.values(), disposal.after)
+            trace = self._restart(latest, questions.values(), disposal.after)
             answers |= {path: disposal.rule(path, fates[path], trace) for path in questions}
         rulings = {path: one for path, one in answers.items() if isinstance(one, Ruling)}
         fates |= dict.fromkeys(named, FileFate.MISSING)
@@ -150,14 +169,14 @@ class FileWatch:
         return Judgement(fates, rulings, new_folders)
 
     def _look_until_settled(
-        self, before: FilesBefore, reader: FileReader
+        self, look: Callable[[], Disposal], reader: FileReader
     ) -> tuple[Disposal, dict[str, FileFate]]:
         """A new container may still be making its files when it begins to answer."""
         deadline = LIVE.now() + MAX_REBUILD_S
         while True:
-            disposal = self._look(before, reader)
-            after = disposal.after
-            fates = dict(before.find_fates(after))
+            disposal = look()
+            before, after = disposal.before, disposal.after
+            fates = dict(disposal.find_fates())
             lacking = [
                 path
                 for path, fate in fates.items()
@@ -169,7 +188,13 @@ class FileWatch:
             if not self.experiment.await_rest(deadline, partial(_has_any, reader, lacking)):
                 return disposal, fates
 
-    def _look(self, before: FilesBefore, reader: FileReader) -> Disposal:
+    def _look(
+        self,
+        before: FilesBefore,
+        reader: FileReader,
+        new_disposal: NewDisposal,
+        known: Census | None,
+    ) -> Disposal:
         census, services = before.census, self.services
         details = services.inspect(self.store)
         files = reader.inspect([*census.files, *before.recent])
@@ -184,10 +209,11 @@ class FileWatch:
             started=int(details.state.started_unix * 1e9),
             had_crash=any(one.was_killed and one.began >= since for one in outages),
         )
-        return Disposal(
+        take_census = partial(reader.take_census, census.storages, census.exempt)
+        return new_disposal(
             before=before,
             after=after,
-            list_now=cache(partial(reader.take_census, census.storages, census.exempt)),
+            list_now=cache(lambda: known or take_census()),
             must_keep=self._settings.must_keep,
         )
 

@@ -51,6 +51,11 @@ class FileReader:
             is_complete=listed.is_complete,
         )
 
+    def list_image(self, census: Census) -> dict[str, FileStatus]:
+        """Return the files of the container that are in no mount, and not in its census."""
+        listed = self._agent.ask(protocol.ListFiles((), 0.0, (), MAX_FILES), FileList)
+        return {path: one for path, one in listed.files.items() if path not in census.all_files}
+
     def add_digests(self, census: Census) -> Census:
         """Return a census with the digests of some of its files."""
         return replace(census, digests=self.hash(choose_hashed(census)))

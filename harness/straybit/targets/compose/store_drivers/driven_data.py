@@ -23,6 +23,9 @@ from straybit.stores.own_data.object_watch import ObjectWatch
 from straybit.stores.own_data.objects import ObjectReader
 from straybit.stores.own_data.readers import READ_TIMEOUT_S
 from straybit.stores.own_data.reading import Reading
+from straybit.stores.own_data.values.inventory import Inventory
+from straybit.stores.own_data.values.stores import add_store
+from straybit.stores.own_data.values.tables import ValueReader
 from straybit.stores.own_data.volatile import VolatileData
 from straybit.stores.own_data.watch import FIRST_READ_S, OwnDataWatch, StoreMemory, read_samples
 from straybit.stores.own_data.weakest import copy_weakest
@@ -69,6 +72,18 @@ class DrivenData:
     def has_tables(self) -> bool:
         """Whether it is a store of SQL."""
         return issubclass(driver_for(self._run.nodes[0].settings.kind), TableReader)
+
+    @property
+    def has_values(self) -> bool:
+        """Whether an update is judged by the values in its tables."""
+        settings = self._run.nodes[0].settings
+        is_wanted = settings.check_own_data and not settings.cache
+        return is_wanted and issubclass(driver_for(settings.kind), ValueReader)
+
+    def add_values(self, inventory: Inventory, store: str) -> None:
+        """Add all its tables to an inventory, under the name of the `store`."""
+        nodes = [node.name for node in self._run.nodes]
+        add_store(inventory, store, nodes, self._connect, now_unix=self._services.clock.unix_now())
 
     def read_texts(self) -> Iterator[str]:
         """Yield those in its tables, as far as the first node shows them."""

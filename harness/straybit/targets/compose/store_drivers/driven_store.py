@@ -298,6 +298,7 @@ class DrivenStore:
             reads_own_logs=True,
             survey=self.data.survey,
             watch_own_data=self.data.watch,
+            has_values=self.data.has_values,
             proxies=self.proxies,
             adapt=self.data.adapt,
         )

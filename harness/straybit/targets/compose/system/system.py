@@ -37,7 +37,7 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
 from straybit.chaos.trial.states import Lacking, compare_states
-from straybit.chaos.workload.connections.store import DataWatch
+from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
 from straybit.engine.experiment.runner import BASELINE_RUNS
 from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
@@ -445,9 +445,17 @@ class ComposeSystem(InstrumentedSystem):
 
     def watch_own_data(self) -> Sequence[DataWatch]:
         """See InstrumentedSystem."""
+        self._begin_trial()
+        return self.backend.own_data.watch()
+
+    def watch_update(self) -> UpdateWatch:
+        """See InstrumentedSystem."""
+        self._begin_trial()
+        return self.backend.own_data.watch_update()
+
+    def _begin_trial(self) -> None:
         self.backend.writes.begin_trial()
         self.backend.hindrances.begin_trial()
-        return self.backend.own_data.watch()
 
     def find_dead(self, since: float) -> Sequence[str]:
         """See InstrumentedSystem."""

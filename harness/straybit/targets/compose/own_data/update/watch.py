@@ -1,0 +1,223 @@
+"""Read all the application's data before an update, and look for it afterwards.
+
+Theory of operation.
+Two readings before the update, with the workload's first writes between them, show what is at rest.
+Afterwards, straybit waits until the new containers are idle, since a migration may still run.
+If values are missing then, one more restart shows which of them any start replaces.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import Protocol
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.stores.own_data.habits import REST_S
+from straybit.stores.own_data.values.baseline import Baseline, Turnover
+from straybit.stores.own_data.values.comparison import PageViews, ValueComparison
+from straybit.stores.own_data.values.inventory import Inventory
+from straybit.stores.own_data.values.tables import Database
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.own_data import OwnDataSettings
+from straybit.targets.compose.own_data.census import Census
+from straybit.targets.compose.own_data.files import FileWatch, find_discarded
+from straybit.targets.compose.own_data.reader import FileReader
+from straybit.targets.compose.own_data.update.checks import SqliteHome, UpdateChecks
+from straybit.targets.compose.own_data.update.disposal import UpdateDisposal
+from straybit.targets.compose.own_data.update.files import (
+    list_new_digests,
+    locate_digests,
+    study_after,
+    study_before,
+)
+from straybit.targets.compose.own_data.update.pages import visit_pages
+from straybit.targets.compose.own_data.update.reading import read_values
+from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.targets.compose.store_drivers.starts import is_store
+from straybit.waiting import waiting_for
+from straybit_faults.disk.conventions import Conventions
+
+MAX_BUSY_S = 60.0
+"""How long a migration may keep a working application busy before its data is compared."""
+
+Censuses = Mapping[str, Census | str]
+"""That of each container, or why it has none."""
+Study = Callable[[str, FileReader, Census], Census]
+"""Returns the census of the container of a name, with more than its listing."""
+
+
+class ApplicationFiles(Protocol):
+    """What `ApplicationData` does for an update."""
+
+    def take_censuses(self, names: Sequence[str], *, study: Study) -> Censuses:
+        """List the files of some containers."""
+
+    def watch_files(self, name: str, census: Census | str) -> FileWatch:
+        """Return the watch of one container's files."""
+
+
+class ApplicationUpdate:
+    """Reads the `stores` and the containers of these `names` at once. See `UpdateWatch`."""
+
+    def __init__(
+        self,
+        services: ComposeServices,
+        files: ApplicationFiles,
+        *,
+        stores: Sequence[DrivenStore],
+        names: Sequence[str],
+    ) -> None:
+        self._services = services
+        self._files = files
+        self._stores = stores
+        self._began_unix = services.clock.unix_now()
+        self._old_names = set(services.names)
+        self._pages = visit_pages(services)
+        censuses = files.take_censuses(names, study=lambda _, *seen: study_before(*seen))
+        self._watches = {name: files.watch_files(name, one) for name, one in censuses.items()}
+        self._before = _keep_listed(censuses)
+        self._databases = self._list_databases(self._before)
+        self._baseline = Baseline(inventory=read_values(services, stores, self._databases))
+        self._read_at = LIVE.now()
+
+    def keep_resting(self) -> None:
+        """See `UpdateWatch`."""
+        LIVE.pause(max(0.0, self._read_at + REST_S - LIVE.now()))
+        again = visit_pages(self._services)
+        self._pages = {at: text.meet(again[at]) for at, text in self._pages.items() if at in again}
+        second = read_values(self._services, self._stores, self._databases)
+        first_read_at, self._read_at = self._read_at, LIVE.now()
+        watched_s = self._read_at - first_read_at
+        self._baseline = Baseline.of(self._baseline.inventory, second, watched_s=watched_s)
+
+    def compare(self, *, has_recovered: bool) -> list[OwnDataCheck]:
+        """See `UpdateWatch`."""
+        if has_recovered:
+            self._await_rest()
+        views = list(self._view_pages())  # a first request may create a database
+        censuses = self._files.take_censuses(self._list_containers(), study=self._study)
+        after = _keep_listed(censuses)
+        # The engine also copies a file from a container that has exited.
+        unlisted = [one for one in self._databases if isinstance(censuses.get(one.owner), str)]
+        databases = [*self._list_databases(after), *unlisted]
+        inventory = read_values(self._services, self._stores, databases)
+        inventory.add_files(list_new_digests(self._before.values(), after.values()))
+
+        comparison = ValueComparison(
+            baseline=self._baseline,
+            after=inventory,
+            elapsed_s=LIVE.now() - self._read_at,
+            written=[one for one in databases if self._was_written(one, after)],
+            pages=views,
+        )
+        of_files = list(self._compare_files(after, inventory))
+        if has_recovered and comparison.may_be_routine and self._restart(after):
+            turnover = Turnover.between(
+                inventory, read_values(self._services, self._stores, databases)
+            )
+            baseline = replace(self._baseline, at_restart=turnover)
+            comparison = replace(comparison, baseline=baseline)
+        checks = UpdateChecks(
+            comparison=comparison,
+            accepted=self._services.description.accept_gaps,
+            homes=dict(self._find_homes(after)),
+        )
+        of_stores = [checks.of_store(store.name) for store in self._stores]
+        of_sqlite = map(checks.of_sqlite, self._databases)
+        return [*of_stores, *of_sqlite, *map(checks.of_files, of_files)]
+
+    # -- where the data is -------------------------------------------------------------------------
+
+    def _list_containers(self) -> list[str]:
+        """Return those that were read before, and any new one that is no store."""
+        services = self._services
+        new = [name for name in services.names if name not in self._old_names]
+        old = [name for name in self._watches if name in services.names]
+        return [*old, *(name for name in new if not is_store(services, name))]
+
+    def _study(self, name: str, reader: FileReader, census: Census) -> Census:
+        return study_after(reader, census, self._before.get(name))
+
+    def _list_databases(self, censuses: Mapping[str, Census]) -> list[Database]:
+        """Return the SQLite files, apart from those in caches."""
+        databases = []
+        for name, census in censuses.items():
+            settings = self._services.description.own_data.get(service_of(name), OwnDataSettings())
+            conventions = Conventions(census.all_files)
+            for path in census.databases:
+                if settings.must_keep(path) or not conventions.why_disposable(path):
+                    databases.append(Database(name, path, is_file=True))
+        return databases
+
+    def _was_written(self, database: Database, after: Mapping[str, Census]) -> bool:
+        census = after.get(database.owner)
+        since = max(census.started if census else 0, self._began_unix * 1e9)
+        return census is not None and census.last_write_to_database(database.name) >= since
+
+    def _find_homes(self, after: Mapping[str, Census]) -> Iterator[tuple[Database, SqliteHome]]:
+        for database in self._list_databases(after):
+            yield database, SqliteHome(after[database.owner].place_of(database.name))
+        for database in self._databases:
+            census, discarded = self._before[database.owner], set()
+            with suppress(BackendError, KeyError):  # the update may have removed its service
+                details = self._services.inspect(database.owner)
+                discarded = find_discarded(self._services, census, details)
+            is_discarded = census.point_of(database.name) in discarded
+            yield database, SqliteHome(census.place_of(database.name), is_discarded)
+
+    def _view_pages(self) -> Iterator[PageViews]:
+        for at, text in visit_pages(self._services).items():
+            if at in self._pages:
+                yield PageViews(at.service, at.page.path, self._pages[at], text)
+
+    def _compare_files(
+        self, after: Mapping[str, Census], inventory: Inventory
+    ) -> Iterator[OwnDataCheck]:
+        whereabouts = locate_digests(self._before.values(), after.values(), inventory)
+        for name, watch in self._watches.items():
+            new_disposal = partial(UpdateDisposal, whereabouts=whereabouts)
+            yield watch.compare_by(new_disposal, now=after.get(name))
+
+    # -- experiments -------------------------------------------------------------------------------
+
+    def _list_started(self, names: Collection[str]) -> list[FileWatch]:
+        """Return the watches of those containers that the update has started."""
+        started = []
+        for name in names:
+            with suppress(BackendError):
+                if self._services.inspect(name).state.started_unix > self._began_unix:
+                    started.append(self._watches.get(name) or self._files.watch_files(name, ""))
+        return started
+
+    @waiting_for("the updated application to come to rest", MAX_BUSY_S)
+    def _await_rest(self) -> None:
+        """A store is busy while a service waits for one of its statements."""
+        deadline = LIVE.now() + MAX_BUSY_S
+        watches = self._list_started(self._list_containers())
+        in_stores = (name for store in self._stores for name in store.containers)
+        watches += (self._files.watch_files(name, "") for name in in_stores)
+
+        def await_one(watch: FileWatch) -> None:
+            with suppress(BackendError):  # the reading reports that
+                watch.experiment.await_rest(deadline)
+
+        LIVE.together([partial(await_one, watch) for watch in watches])
+
+    def _restart(self, after: Mapping[str, Census]) -> bool:
+        """Restart each updated service in turn, and return whether all work again."""
+        watches = self._list_started(after)
+        try:
+            traces = [watch.experiment.run(after[watch.store], ()) for watch in watches]
+        except BackendError:
+            return False
+        return bool(traces) and not any(trace.why_blind for trace in traces)
+
+
+def _keep_listed(censuses: Censuses) -> dict[str, Census]:
+    return {name: census for name, census in censuses.items() if isinstance(census, Census)}
