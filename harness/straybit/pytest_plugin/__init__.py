@@ -24,6 +24,7 @@ from straybit.pytest_plugin import (
     masking,
     reports,
     summary,
+    update_from,
     with_writes,
     workers,
 )
@@ -104,7 +105,7 @@ OPTIONS = (
     (
         "update-from",
         "",
-        "Git revision whose compose files a copy starts with, such as the base of a pull request.",
+        "Git revision to update from, such as the base of a pull request. No other tests run.",
     ),
     ("replay-file", "straybit-out/replay.txt", "File for the commands that repeat failed trials."),
     (
@@ -189,6 +190,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(attempts, "straybit-attempts")
     config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(with_writes, "straybit-with-writes")
+    config.pluginmanager.register(update_from, "straybit-update-from")
     config.pluginmanager.register(guarding, "straybit-guarding")
     config.pluginmanager.register(masking, "straybit-masking")
     config.pluginmanager.register(Progress(config), "straybit-progress")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
+from itertools import filterfalse
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.protocol import Risk
@@ -12,6 +13,7 @@ from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.report.suite.saving_steps import TITLE, describe_steps
 from straybit.stores.facts import KnownStore, Weakness
 from straybit.stores.roles import has_process
+from straybit.stores.versions import is_pinned
 from straybit.stores.weaknesses import Presence, assess, is_met, quote_setting
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.evidence.original_data import ServiceFolder
@@ -52,7 +54,8 @@ def list_risks(seen: SeenApplication) -> list[str]:
         for reason in reasons[event]:
             by_reason.setdefault(reason, f"{event.value}: {reason}.")
     regressions = [store.regression for store in seen.stores if store.regression]
-    return [*regressions, *by_reason.values(), *_of_a_reboot(seen), *seen.risks]
+    others = [*_of_a_reboot(seen), *_of_a_pull(seen), *seen.risks]
+    return [*regressions, *by_reason.values(), *others]
 
 
 def list_precautions(seen: SeenApplication) -> list[str]:
@@ -90,6 +93,19 @@ def _of_a_reboot(seen: SeenApplication) -> Iterator[str]:
     stores = [service for cluster in seen.known for service in cluster.services]
     if left_down := sorted({*stores, *seen.checked_callers}.difference(seen.with_policy)):
         yield f"A reboot leaves {', '.join(left_down)} down, for lack of a `restart` policy."
+
+
+def _of_a_pull(seen: SeenApplication) -> Iterator[str]:
+    caches = {node for store in seen.stores if store.is_cache for node in store.settings.nodes}
+    for cluster in seen.known:
+        with_data = (service for service in cluster.services if service not in caches)
+        images = dict.fromkeys(filter(None, map(seen.written_images.get, with_data)))
+        if cluster.store and cluster.store.data_marker:
+            for image in filterfalse(is_pinned, images):
+                yield (
+                    f"A pull can bring another major version of {cluster.store.name}, which may "
+                    f"refuse or ignore your data: the tag of {image} has no version."
+                )
 
 
 def _of_lost_writes(

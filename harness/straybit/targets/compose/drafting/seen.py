@@ -173,6 +173,8 @@ class SeenApplication:
     """The services that its copy has lacked, and that nothing else can miss."""
     risks: Sequence[str] = ()
     """Those of the `gaps` that are defects of the application."""
+    written_images: Mapping[str, str] = field(default_factory=dict)
+    """The `image` of each service that the compose file does not build."""
     original: OriginalData = field(default_factory=OriginalData)
     """The user's own containers."""
     start_s: float = 0.0

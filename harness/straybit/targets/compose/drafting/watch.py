@@ -127,7 +127,7 @@ def watch_application(
             seen = replace(seen, idle_services=list(find_idle_services(services.copy)))
             seen = replace(seen, gaps=gaps, risks=services.copy.risks)
     original = reading.result() if reading else read_original(application)
-    return _with_backups(replace(seen, original=original), application)
+    return _with_files(replace(seen, original=original), application)
 
 
 def _require_agreement(application: Application) -> None:
@@ -147,13 +147,16 @@ def _show_addresses(services: ComposeServices, say: Say) -> None:
         say(f"Until init ends, the copy of {name}:{port} is at {scheme}{address}")
 
 
-def _with_backups(seen: SeenApplication, application: Application) -> SeenApplication:
-    """Add what the files say about backups. This runs none of their commands."""
+def _with_files(seen: SeenApplication, application: Application) -> SeenApplication:
+    """Add what the files say about backups and images. This runs none of their commands."""
     model = application.model
     backed_up = list((model.get(KEY) or {}).get("backups") or ())
     with suppress(EngineError):  # a service with a profile may need a file that is missing
         model = application.model_with_profiles()
-    return replace(seen, backed_up=backed_up, backup_jobs=find_backup_jobs(model))
+    pulled = {name: one for name, one in model["services"].items() if "build" not in one}
+    images = {name: one["image"] for name, one in pulled.items() if "image" in one}
+    jobs = find_backup_jobs(model)
+    return replace(seen, backed_up=backed_up, backup_jobs=jobs, written_images=images)
 
 
 class _Watch:

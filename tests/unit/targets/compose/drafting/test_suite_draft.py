@@ -693,3 +693,10 @@ def test_a_backup_job_is_named():
     description = postgres_pair(backup_jobs=["b", "nightly"]).description
     assert "Your backup job may be nightly. " in description
     assert "backup: {nightly: COMMAND}" in description
+
+
+@pytest.mark.parametrize(("image", "is_risk"), [("postgres:alpine", True), ("postgres:16", False)])
+def test_a_store_without_a_version_in_its_tag_is_a_risk(image, is_risk):
+    """The tag of an application does not matter."""
+    risks = with_keys({}, {"a": "postgres"}, written_images={"a": image, "b": "shop"}).risks
+    assert [f"the tag of {image} has no version" in risk for risk in risks] == [True] * is_risk
