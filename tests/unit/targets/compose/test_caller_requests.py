@@ -7,7 +7,12 @@ import pytest
 
 from straybit.engine.capture.messages import TrafficReader
 from straybit.targets.compose.callers.coverage import describe_unchecked
-from straybit.targets.compose.callers.proof import START_S, RequestProof, trace_of
+from straybit.targets.compose.callers.proof import (
+    START_S,
+    RequestProof,
+    find_caused_shapes,
+    trace_of,
+)
 from straybit.targets.compose.callers.requests import RequestLog
 from straybit.targets.compose.callers.traffic import CallerTraffic, without_ended
 from straybit.targets.compose.description.callers import CallerSettings, Page, find_mistakes
@@ -160,6 +165,21 @@ def test_the_requests_of_a_start_prove_nothing():
     assert service.kinds(since=30, started=30) == set()
     service.ask(32, "GET order:2")
     assert service.kinds(since=30, started=30) == {"read"}
+
+
+def test_a_request_that_each_visit_causes_counts_right_after_a_start():
+    """A start that keeps asking meanwhile, or asks during one visit, still proves nothing."""
+    service = Service()
+    for at in (1, 2, 3):
+        service.ask(at, "GET order:1")
+        service.ask(at, "SET warm:1 yes")
+    service.ask(1, "DEL lock")
+    service.ask(2.5, "SET warm:2 yes")
+    assert service.kinds(since=0) == set()
+
+    visits = [(at - 0.1, at + 0.1) for at in (1, 2, 3)]
+    service.proof.add_usual(find_caused_shapes(service.log.requests("web", since=0), visits))
+    assert service.kinds(since=0) == {"read"}
 
 
 def test_each_use_of_a_store_is_checked_or_named():

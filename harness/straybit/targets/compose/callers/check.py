@@ -15,7 +15,7 @@ from straybit.chaos.workload.recorder import describe_error
 from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
 from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.callers.ports import listening_ports
-from straybit.targets.compose.callers.proof import RequestProof
+from straybit.targets.compose.callers.proof import START_S, RequestProof
 from straybit.targets.compose.callers.requests import RequestLog
 from straybit.targets.compose.callers.traffic import CallerTraffic
 from straybit.targets.compose.containers.health import ContainerHealth
@@ -24,6 +24,8 @@ from straybit.targets.compose.description.callers import ANY, SUBSCRIBE, Page
 
 STEADY_S = 3.0
 """How long a container without any other check must have been running. It may be about to exit."""
+MIN_SAVING_S = 1.0
+"""About how long it takes to find out which requests a page causes."""
 
 
 class ServiceCheck:
@@ -161,6 +163,11 @@ class ServiceCheck:
         if trace:
             trace -= self._traffic.trace(self.name, visit_pages)
         self._proof.of_healthcheck = trace
+
+    def learn_requests(self, visit_pages: Callable[[], None]) -> None:
+        """Find out what the pages cause, if its start is too recent for any request to count."""
+        if LIVE.now() < self.started_at + START_S - MIN_SAVING_S:
+            self._proof.add_usual(self._traffic.find_caused(self.name, visit_pages))
 
     def trust_healthcheck(self, since: float) -> None:
         """Accept its requests for the kinds that only it has made."""

@@ -5,7 +5,7 @@ Two kinds succeed even if it does not:
 - Its `healthcheck` may be a program that opens a connection of its own. Such a connection is
   recognised by its requests, which are among those of the check's earlier runs.
 - A service reads its settings and its schema at each start. So an early request only counts if it
-  has the shape of one that was seen later in a life of that service.
+  has the shape of one that was seen later in a life of that service, or that its pages cause.
 """
 
 from __future__ import annotations
@@ -41,12 +41,26 @@ def trace_of(
     return reduce(and_, (during(*period) for period in periods))
 
 
+def find_caused_shapes(
+    requests: Sequence[Request], visits: Sequence[tuple[float, float]]
+) -> set[str]:
+    """Return the shapes that began during each of these periods, and at no other time."""
+    by_visit = [{one for one in requests if began <= one.began <= ended} for began, ended in visits]
+    uncaused = set(requests).difference(*by_visit)
+    in_each = set.intersection(*({one.shape for one in own} for own in by_visit))
+    return in_each - {one.shape for one in uncaused}
+
+
 class RequestProof:
     """For one container. Without a trace `of_healthcheck`, all its connections are its own."""
 
     def __init__(self) -> None:
         self.of_healthcheck: ConnectionTrace | None = None
         self._usual_shapes: set[str] = set()
+
+    def add_usual(self, shapes: Iterable[str]) -> None:
+        """Let requests of these shapes count, however soon after a start they come."""
+        self._usual_shapes.update(shapes)
 
     def select(
         self, log: RequestLog, caller: str, *, started: float, trusts_healthcheck: bool = False

@@ -9,7 +9,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.engine.capture.messages import TrafficReader
 from straybit.targets.compose.attach.attachment import Attachment
-from straybit.targets.compose.callers.proof import ConnectionTrace, trace_of
+from straybit.targets.compose.callers.proof import ConnectionTrace, find_caused_shapes, trace_of
 from straybit.targets.compose.callers.requests import SETTLE_S, RequestLog
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.network.node_names import node_of
@@ -20,6 +20,8 @@ from straybit_faults.traffic import TrafficEvent
 
 TRACED_RUNS = 3
 """What a service happens to ask during one run of an action is unlikely to come in all."""
+MIN_REST_S = 0.1
+"""Between two runs of an action, in which a service shows what it asks by itself."""
 MAX_UNPARSED_BYTES = 64 << 20
 
 
@@ -88,6 +90,22 @@ class CallerTraffic:
             periods.append((began, LIVE.now()))
         LIVE.pause(1.5 * SETTLE_S)
         return trace_of(self.read(), self.node_of(container), periods)
+
+    def find_caused(self, container: str, action: Callable[[], object]) -> set[str]:
+        """Return the shapes of what a container asks during each run of an action, and only then.
+
+        A rest follows each run, and is at least as long as that.
+        """
+        periods = []
+        for _ in range(TRACED_RUNS):
+            began = LIVE.now()
+            action()
+            periods.append((began, LIVE.now()))
+            LIVE.pause(max(MIN_REST_S, LIVE.now() - began))
+        until = LIVE.now()
+        LIVE.pause(1.5 * SETTLE_S)
+        requests = self.read().requests(self.node_of(container), since=periods[0][0], until=until)
+        return find_caused_shapes(requests, periods)
 
 
 def without_ended(

@@ -178,6 +178,8 @@ class CallerWatch:
             check.learn_healthcheck(self._visit_pages)
             if not check.find_missing_requests(since):
                 return []
+            if not self._prepared_at:
+                check.learn_requests(self._visit_pages)
             self._visit_pages()
             if self._has_visitor:
                 self._ask_visitor()
