@@ -14,6 +14,8 @@ from docker import APIClient
 from straybit.backends.containers.engine import Engine, EngineError
 
 MAX_FILES = 200
+MAX_LISTINGS_AT_ONCE = 4
+"""To list a layer, the engine walks through all files of its image."""
 _ADDED = 1
 _DELETED = 2
 

@@ -84,8 +84,6 @@ class LayerCopy:
         self._points = [*real_points, *real_points.values(), *_ENGINES_FILES]
         self.moved_points = real_points if self._archives.must_export else {}
         """The paths at which a copy must have the mounts, so that it can take the files."""
-        self.listing: Layer | None = None
-        """What the engine has listed at the last reading."""
         self._old_folders: dict[str, tarfile.TarInfo] = {}
         self._versions: dict[str, _Version] | None = None
         self._growing: set[str] = set()
@@ -101,7 +99,7 @@ class LayerCopy:
         """Return its size without storing it. Raises EngineError."""
         sizes, linked = {}, set()
         with suppress(tarfile.TarError, HTTPError):  # `read_all` has a limit of its own
-            for member, _ in self._members():
+            for member, _ in self._members(self._list()):
                 sizes[member.name] = member.size
                 if member.islnk():
                     linked.add(member.linkname)
@@ -132,10 +130,13 @@ class LayerCopy:
         self._growing.discard(name)
         return Change(f"/{name}")
 
-    def read_all(self, is_strict: bool = True) -> Change | None:
-        """Read it again, and return a change since the last time. Raises NoRoomError."""
+    def read_all(self, is_strict: bool = True, *, listed: Layer | None = None) -> Change | None:
+        """Read it again, and return a change since the last time. Raises NoRoomError.
+
+        For the first reading, its files may have been `listed` before.
+        """
         try:
-            self._write_archive()
+            self._write_archive(listed or self._list())
         except _RACES as error:
             return Change(f"a file ({error})")
         before, self._versions = self._versions, dict(self._compare_archive())
@@ -173,10 +174,10 @@ class LayerCopy:
                     self._rewritten.add(member.name)
             yield member.name, now
 
-    def _write_archive(self) -> None:
+    def _write_archive(self, layer: Layer) -> None:
         self.size = 0
         with tarfile.open(self._file, "w") as archive:
-            for member, content in self._members():
+            for member, content in self._members(layer):
                 if member.name in self._omitted:
                     continue
                 if self._versions and member.name in self._growing:
@@ -188,9 +189,11 @@ class LayerCopy:
 
     # -- the engine --------------------------------------------------------------------------------
 
-    def _members(self) -> Iterator[Member]:
+    def _list(self) -> Layer:
+        return read_layer(self._engine, self._container.id, skip=())
+
+    def _members(self, layer: Layer) -> Iterator[Member]:
         """The archive of a folder would also have what is mounted below it."""
-        layer = self.listing = read_layer(self._engine, self._container.id, skip=())
         mounted = _as_prefixes(self._points)
         paths = {one for one in (*layer.files, *layer.added) if not f"{one}/".startswith(mounted)}
         around_mounts = {str(one) for point in self._points for one in PurePosixPath(point).parents}

@@ -17,7 +17,9 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping
+from functools import partial
 
+from straybit.backends.clock import LIVE
 from straybit_faults.disk.copy_protocol import Change
 
 STRICT_ROUNDS = 3
@@ -34,11 +36,14 @@ def await_moment(
     full: Readings,
     list_quick: Callable[[], Readings],
     timeout_s: float,
+    *,
+    at_once: int = 1,
     now: Callable[[], float] = time.monotonic,
 ) -> dict[str, Change]:
     """Return nothing once a round has seen no change, or else the last changes by their reading.
 
     Each full reading must have been made once before. It may add quick ones.
+    Up to `at_once` full readings are made at the same time.
     """
     deadline = now() + timeout_s
     failures: Counter[str] = Counter()
@@ -51,8 +56,8 @@ def await_moment(
         others = {name: full[name] for name in full if name not in changes}
         changes = (
             _find_moment(list_quick(), is_strict)
-            or _read(suspects, is_strict)
-            or _read(others, is_strict)
+            or _read(suspects, is_strict, at_once)
+            or _read(others, is_strict, at_once)
         )
         if not is_strict:
             failures.update(changes.keys())
@@ -81,6 +86,7 @@ def _find_first_change(quick: Readings, is_strict: bool) -> dict[str, Change]:
     return {}
 
 
-def _read(readings: Readings, is_strict: bool) -> dict[str, Change]:
-    results = {name: read(is_strict) for name, read in readings.items()}
-    return {name: change for name, change in results.items() if change}
+def _read(readings: Readings, is_strict: bool, at_once: int) -> dict[str, Change]:
+    calls = [partial(read, is_strict) for read in readings.values()]
+    results = zip(readings, LIVE.together(calls, at_once=at_once), strict=True)
+    return {name: change for name, change in results if change}

@@ -20,6 +20,7 @@ from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.gaps import Gap
+from straybit.targets.compose.containers.layer import MAX_LISTINGS_AT_ONCE
 from straybit.targets.compose.copying.fitting import NoRoomError
 from straybit.targets.compose.copying.footprint import DISK_RESERVE_BYTES, MEMORY_RESERVE_BYTES
 from straybit.targets.compose.copying.layers import LayerCopy
@@ -253,7 +254,8 @@ class Seed:
             readings[one.name] = partial(_read_part, agent, one)
         for name, layer in self.layers.items():
             readings[name] = partial(_read_layer, name, layer.read_all)
-        find_moment = partial(await_moment, readings, partial(self._list_quick_readings, agent))
+        list_quick = partial(self._list_quick_readings, agent)
+        find_moment = partial(await_moment, readings, list_quick, at_once=MAX_LISTINGS_AT_ONCE)
 
         timeout_s = REST_BEFORE_PAUSE_S if self._description.may_pause else REST_TIMEOUT_S
         with waiting_for("a moment in which the application's files rest", timeout_s):

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
-from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.engine import Engine, EngineError
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.gaps import Gap
+from straybit.targets.compose.containers.layer import MAX_LISTINGS_AT_ONCE, Layer, read_layer
 from straybit.targets.compose.copying.fitting import (
     Load,
     NoRoomError,
@@ -158,13 +162,20 @@ class Selector:
         if room < 0:
             raise NoRoomError
         max_bytes = min(room, shutil.disk_usage(self.folder).free) // 2  # the seed and a copy
+        calls = [partial(self._list_layer, name) for name in self.containers]
+        listings = LIVE.together(calls, at_once=MAX_LISTINGS_AT_ONCE)
         layers = {}
-        for name in self.containers:
+        for name, listed in zip(self.containers, listings, strict=True):
             omitted = loads[name].omitted if name in loads else ()
             layers[name] = self._open_layer(name, max_bytes=max_bytes, omitted=omitted)
-            layers[name].read_all()
+            layers[name].read_all(listed=listed)
             max_bytes -= layers[name].size
         return layers
+
+    def _list_layer(self, name: str) -> Layer | None:
+        with suppress(EngineError):  # a file has just vanished; the reading lists them again
+            return read_layer(self.engine, self.original.containers[name].id, skip=())
+        return None
 
     def _open_layer(self, name: str, *, max_bytes: int, omitted: Collection[str] = ()) -> LayerCopy:
         container = self.original.containers[name]

@@ -23,7 +23,7 @@ from straybit.targets.compose.containers.application import (
 )
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.containers.group import ContainerGroup
-from straybit.targets.compose.containers.layer import read_layer
+from straybit.targets.compose.containers.layer import MAX_LISTINGS_AT_ONCE, read_layer
 from straybit.targets.compose.containers.programs import command_lines, guess_store
 from straybit.targets.compose.description.files import DEFAULT_NAMES, default_override
 from straybit.targets.compose.description.links import Model
@@ -31,8 +31,6 @@ from straybit.targets.compose.disks.volumes import point_around
 from straybit.targets.compose.evidence.layer_paths import choose_paths
 from straybit.targets.compose.evidence.original_data import OriginalContainer, OriginalData
 
-MAX_READINGS_AT_ONCE = 4
-"""To list a layer, the engine walks through all files of its image."""
 _ENGINE_MOUNTS = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 """Every container has these, although the engine does not list them."""
 
@@ -54,7 +52,7 @@ def read_original(application: ContainerGroup) -> OriginalData:
         running = {service_of(name) for name, one in containers.items() if one.state.running}
         readings = [partial(_describe, application, name, one) for name, one in containers.items()]
         return OriginalData(
-            containers=list(LIVE.together(readings, at_once=MAX_READINGS_AT_ONCE)),
+            containers=list(LIVE.together(readings, at_once=MAX_LISTINGS_AT_ONCE)),
             volume_names=declared.union(_list_volumes(application)),
             with_profile=tuple(name for name in sorted(running) if services[name].get("profiles")),
             compose_options=tuple(_list_options(application, containers.values())),

@@ -3,6 +3,7 @@
 import itertools
 import os
 import random
+import threading
 from functools import partial
 
 import pytest
@@ -43,6 +44,16 @@ def test_what_never_rests_is_named_and_the_rest_is_spared():
     changes = await_moment(readings, dict, 10, now=itertools.count().__next__)
     assert changes == {"busy": Change("table")}
     assert len(reads) == 1
+
+
+def test_full_readings_are_made_at_the_same_time():
+    """Each of these only ends once the other has begun."""
+    meeting = threading.Barrier(2, timeout=30)
+
+    def read(is_strict):
+        meeting.wait()
+
+    assert await_moment({"web": read, "db": read}, dict, 60, at_once=2) == {}
 
 
 def test_two_logs_that_are_read_apart_cannot_both_grow_without_a_rest():
