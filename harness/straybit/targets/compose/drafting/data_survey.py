@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from statistics import mode
@@ -25,6 +25,7 @@ from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.own_data.census import LAYER, Census
 from straybit.targets.compose.own_data.disposal import SAME_BYTES, Ruling
+from straybit.targets.compose.own_data.files import Judgement
 from straybit.targets.compose.system.host import ComposeHost
 from straybit_faults.disk.conventions import Conventions
 
@@ -100,15 +101,16 @@ class _FolderSurvey:
 
     def find_folders(self, name: str, census: Census) -> Iterator[DataPlace]:
         """Yield each folder with its data, or with its disposable files if it has no data."""
-        services = self.host.services
-        added: Collection[str] = ()
-        if any(census.point_of(path) == LAYER for path in census.files):
-            added = read_layer(services.application.engine, services.id_of(name), skip=()).added
-        reasons = self._explain_disposable(name, census)
+        reasons, new_folders = self._explain_disposable(name, census)
+        if not new_folders and any(census.point_of(path) == LAYER for path in census.files):
+            services = self.host.services
+            with suppress(BackendError):  # it may have failed to get a new container
+                layer = read_layer(services.application.engine, services.id_of(name), skip=())
+                new_folders = set(layer.added)
 
         by_folder = defaultdict(list)
         for path in census.files:
-            folder = census.point_of(path) or census.folder_of(path, added.__contains__)
+            folder = census.point_of(path) or census.folder_of(path, new_folders.__contains__)
             by_folder[folder].append(path)
         for folder, paths in by_folder.items():
             data = [path for path in paths if not reasons[path]]
@@ -123,19 +125,20 @@ class _FolderSurvey:
                 why_disposable="" if data else mode(reasons[path] for path in paths),
             )
 
-    def _explain_disposable(self, name: str, census: Census) -> dict[str, str]:
-        """Return why each file is disposable, or an empty string."""
+    def _explain_disposable(self, name: str, census: Census) -> tuple[dict[str, str], set[str]]:
+        """Return why each file is disposable, or "", and any folders that the image has lacked."""
+        new_folders: set[str] = set()
         conventions = Conventions(census.files)
         reasons = {path: conventions.why_disposable(path) for path in census.files}
         unkept = (path for path in census.files if census.place_of(path) is not Place.MOUNT)
         if at_risk := [path for path in unkept if not reasons[path]]:
             with suppress(BackendError):  # without evidence, they are data
-                rulings = self._judge_new_container(name, census)
+                _, rulings, new_folders = self._judge_new_container(name, census)
                 for path in at_risk:
                     reasons[path] = rulings.get(path, Ruling(disposable=SAME_BYTES)).disposable
-        return reasons
+        return reasons, new_folders
 
-    def _judge_new_container(self, name: str, census: Census) -> dict[str, Ruling]:
+    def _judge_new_container(self, name: str, census: Census) -> Judgement:
         own_data, services = self.host.own_data, self.host.services
         with own_data.open_reader(name) as reader:
             census = reader.add_digests(census)
@@ -152,4 +155,4 @@ class _FolderSurvey:
         compose.create([name])
         compose.up([name])
         watch.experiment.await_work()
-        return watch.judge(watch.before).rulings
+        return watch.judge(watch.before)

@@ -114,14 +114,14 @@ def watch_application(
         services.covers_replicas = True
         if services.copy is not None:
             _show_addresses(services, say)
-        # In place, the containers may still be restarted or replaced.
-        reading = background.submit(read_original, services.copy) if services.copy else None
         host = ComposeHost(services, session.proxies.server, seed=0)
         with closing(host.s3_endpoints):
             try:
                 seen = _Watch(session, host, description, say, is_described=is_described).run()
             finally:
                 remove_bucket(host.s3_endpoints, say, session.may_keep_data)
+        # The original is read last, and in place only once no container is replaced any more.
+        reading = background.submit(read_original, application) if services.copy else None
         if services.copy is not None:
             gaps = [*services.copy.describe_limits(), *seen.gaps]
             seen = replace(seen, idle_services=list(find_idle_services(services.copy)))
