@@ -47,6 +47,7 @@ class Attachment:
     ) -> None:
         self._application = application
         self._outside = OutsideServers(application, may_damage)
+        self._gate_addresses = application.gate_addresses()
         self._guesses = list(self._guess_links())
         self._names: dict[ComposeLink, str] = {}
         """The name of each link between two nodes."""
@@ -169,6 +170,8 @@ class Attachment:
 
     def _node_at(self, address: str) -> str:
         """Return the node that has an address. All other callers count as the test."""
+        if address in self._gate_addresses:
+            return TEST
         members = self._application.members()
         for summary in members:
             if address in summary.addresses:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -21,8 +21,8 @@ from straybit.targets.compose.containers.next_up import NextUp
 from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
 
-FindBreaches = Callable[[Mapping[str, Any], Collection[str]], Iterable[str]]
-"""Gets what the engine says about a container, and the ids of all containers of the copy."""
+FindBreaches = Callable[[Mapping[str, Any], Callable[[str], bool]], Iterable[str]]
+"""Gets what the engine says about a container, and what tells whether the copy has an id."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -162,10 +162,16 @@ class ApplicationCopy(Application):
         if id in self._separate_ids:
             return
         container = self.engine.ask(partial(inspect_with_network_names, id), "it is gone")
-        ids = [summary.id for summary in self.members()]
-        for breach in self._find_breaches(container, ids):
+        for breach in self._find_breaches(container, self._has_member):
             raise EngineError(
                 f"straybit does not start {container['Name'].lstrip('/')}, because {breach}, "
                 "which is not part of the copy"
             )
         self._separate_ids.add(id)
+
+    def _has_member(self, id: str) -> bool:
+        return any(summary.id == id for summary in self.members())
+
+    def gate_addresses(self) -> set[str]:
+        """See ContainerGroup."""
+        return self.engine.inspect(self.gate, "the copy has no gate").addresses

@@ -76,6 +76,10 @@ class ContainerGroup(ABC):
     def require_separation(self, id: str) -> None:  # noqa: B027 - only a copy has anything to check
         """Raise EngineError if a container of a copy has something of the original."""
 
+    def gate_addresses(self) -> set[str]:
+        """Return the addresses from which straybit calls a copy. They last as long as the copy."""
+        return set()
+
     def has_tmpfs(self, details: ContainerDetails) -> bool:
         """Return whether a container has files in memory, which are lost when it stops."""
         if details.host_config.tmpfs:

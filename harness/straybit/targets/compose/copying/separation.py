@@ -5,7 +5,7 @@ It goes by what the engine says about the container, and accepts only what it kn
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any
@@ -32,8 +32,10 @@ class Belongings:
     networks: Collection[str]
     engine_host: str = ""
 
-    def find_breaches(self, container: Mapping[str, Any], ids: Collection[str]) -> Iterator[str]:
-        """Yield a clause for each. `ids` are those of the copy's containers."""
+    def find_breaches(
+        self, container: Mapping[str, Any], is_member: Callable[[str], bool]
+    ) -> Iterator[str]:
+        """Yield a clause for each. `is_member` tells whether the copy has a container's id."""
         for mount in container["Mounts"]:
             if self._leads_to_engine(mount):
                 yield f"it reaches the engine through {mount['Source']}"
@@ -45,7 +47,7 @@ class Belongings:
         config = container["HostConfig"]
         for key in _NAMESPACES:
             kind, _, id = (config.get(key) or "").partition(":")
-            if kind == "host" or (kind == "container" and id not in ids):
+            if kind == "host" or (kind == "container" and not is_member(id)):
                 yield "it shares a namespace with the host or another container"
         if config.get("PortBindings") or config.get("PublishAllPorts"):
             yield "it publishes a port"

@@ -207,10 +207,12 @@ def container(mount=(), network="new", **config):
 )
 def test_each_breach_is_found(breached):
     """A new anonymous volume, a read-only mount and a namespace of the copy are none."""
-    assert len(list(BELONGINGS.find_breaches(breached, ["own"]))) == 1
+    assert len(list(BELONGINGS.find_breaches(breached, {"own"}.__contains__))) == 1
     for mount in ({"Name": "b" * 64}, {"Name": "shop_data", "RW": False}):
         assert not list(
-            BELONGINGS.find_breaches(container(mount, PidMode="container:own"), ["own"])
+            BELONGINGS.find_breaches(
+                container(mount, PidMode="container:own"), {"own"}.__contains__
+            )
         )
 
 

@@ -121,7 +121,7 @@ def test_the_real_socket_is_a_breach_even_if_it_is_read_only(source, point, is_b
     )
     mount = {"Type": "bind", "Source": source, "Destination": point, "RW": False}
     container = {"Mounts": [mount], "NetworkSettings": {"Networks": {}}, "HostConfig": {}}
-    assert bool(list(belongings.find_breaches(container, []))) == is_breach
+    assert bool(list(belongings.find_breaches(container, lambda id: False))) == is_breach
 
 
 def test_a_container_appears_as_that_of_the_original():
