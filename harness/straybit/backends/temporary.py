@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import shutil
 import socket
+import subprocess
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -19,6 +20,7 @@ from straybit.backends.containers.owner import is_alive, this_owner
 
 _PREFIX = "straybit-"
 _OWNER_FILE = ".straybit-owner"
+_REMOVE_AT_END_OF_INPUT = 'trap "" INT TERM HUP; read -r line; rm -rf "$1"'
 
 
 def make_folder(purpose: str, owner: str = "") -> Path:
@@ -36,6 +38,15 @@ def temporary_folder(purpose: str) -> Iterator[Path]:
         yield folder
     finally:
         shutil.rmtree(folder, ignore_errors=True)
+
+
+@contextmanager
+def folder_for_sockets(purpose: str) -> Iterator[Path]:
+    """Yield a private folder with a short path. A shell removes it, even after `kill -9`."""
+    folder = mkdtemp(prefix=f"{_PREFIX}{purpose}-", dir="/tmp")
+    remover = ["/bin/sh", "-c", _REMOVE_AT_END_OF_INPUT, "sh", folder]
+    with subprocess.Popen(remover, stdin=subprocess.PIPE, start_new_session=True):
+        yield Path(folder)
 
 
 def find_abandoned_folders(parents: Iterable[Path]) -> list[Path]:

@@ -4,12 +4,21 @@ import os
 import socket
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
 from straybit.backends.temporary import find_abandoned_folders, make_folder
 
 MAKE = "from straybit.backends.temporary import make_folder; make_folder('copy')"
+KILLED_WITH_SOCKETS = """
+import os, signal
+from straybit.backends.temporary import folder_for_sockets
+with folder_for_sockets("test") as folder:
+    (folder / "socket").touch()
+    print(folder, flush=True)
+    os.killpg(0, signal.SIGKILL)
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -35,3 +44,13 @@ def test_a_folder_from_before_a_reboot_is_found(tmp_path):
     for file in (*old.iterdir(), *foreign.iterdir()):
         os.utime(file, (0, 0))
     assert find_abandoned_folders([tmp_path]) == [old]
+
+
+def test_a_folder_for_sockets_is_removed_after_a_kill():
+    """The output only ends when the shell that removes it has exited."""
+    command = [sys.executable, "-c", KILLED_WITH_SOCKETS]
+    result = subprocess.run(
+        command, capture_output=True, text=True, start_new_session=True, check=False
+    )
+    assert result.stdout.startswith("/tmp/straybit-test-")
+    assert not Path(result.stdout.strip()).exists()

@@ -27,7 +27,7 @@ def image_problems(engine: Engine) -> dict[str, str]:
     """
     node_image, toxiproxy = images().values()
     problems: dict[str, str] = {}
-    labels = _labels(engine, node_image)
+    labels = read_labels(engine, node_image)
     if labels is None:
         problems[node_image] = (
             f"there is no image {node_image}: "
@@ -40,7 +40,7 @@ def image_problems(engine: Engine) -> dict[str, str]:
             f"and this is straybit {version('straybit')}: "
             "rebuild it with `straybit image`"
         )
-    if _labels(engine, toxiproxy) is None:
+    if read_labels(engine, toxiproxy) is None:
         problems[toxiproxy] = (
             f"there is no image {toxiproxy}: "
             f"`docker pull {toxiproxy}`, or name another in STRAYBIT_TOXIPROXY_IMAGE"
@@ -54,7 +54,8 @@ def require_images(engine: Engine) -> None:
         raise BackendError("; ".join(problems.values()))
 
 
-def _labels(engine: Engine, name: str) -> dict[str, str] | None:
+def read_labels(engine: Engine, name: str) -> dict[str, str] | None:
+    """Return the labels of an image, or None if the engine lacks it. Raises EngineError."""
     try:
         image = engine.ask(
             lambda api: api.inspect_image(name),  # type: ignore[no-untyped-call]

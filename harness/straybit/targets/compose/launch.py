@@ -65,8 +65,8 @@ class Launcher:
     def on_copy(self, application: Application, starters: CopyStarters) -> Iterator[Launched]:
         """Start a sealed copy."""
         self.show_progress(f"Copying {application.project}. Its own containers are only read.")
-        starter = starters.get(application, self.description, self.say)
-        with _closing(Guardian()) as guardian, ExitStack() as stack:
+        with _closing(Guardian()) as guardian, ExitStack() as stack:  # it starts during the seed
+            starter = starters.get(application, self.description, self.say)
             with _blaming_mounts(application, self.image):
                 launched = self._start_copy(starter, guardian, stack)
             yield launched

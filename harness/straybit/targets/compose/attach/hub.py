@@ -172,6 +172,7 @@ def _run_command(image: str, name: str, labels: Mapping[str, str]) -> list[str]:
         "--network=none",
         "--ipc=shareable",  # for the socket in /dev/shm
         "--log-driver=none",  # its output has the application's traffic
+        "--env=SSL_CERT_FILE=/dev/null",  # it trusts no authority, and aiohttp would load them all
         *("--cap-drop=ALL", "--security-opt=no-new-privileges", "--entrypoint=python3"),
         *(image, "-P", "-m", "straybit_faults.attach.hub"),
     ]

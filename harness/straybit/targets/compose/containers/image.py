@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from functools import cache
 from importlib.metadata import distribution
 from zlib import crc32
 
@@ -16,6 +17,7 @@ from straybit.backends.containers.building import (
     requirements,
 )
 from straybit.backends.containers.engine import Engine, ask_docker
+from straybit.backends.containers.images import read_labels
 from straybit.backends.containers.wheels import DOWNLOAD_S, download_wheels, find_pip
 from straybit.targets.compose.containers.wire_packages import wire_checks, wire_files
 
@@ -67,7 +69,7 @@ def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
     """
     if name := os.environ.get("STRAYBIT_PROXY_IMAGE"):
         return name
-    name = f"straybit-proxy:{distribution('straybit').version}-{crc32(build_context()):08x}"
+    name = _default_name()
     if not _exists(engine, name):
         say(f"Building the image {name}. Later runs reuse it.")
         first_step = f"FROM {dependency_image(engine)}\n"
@@ -101,8 +103,13 @@ def build_context() -> bytes:
     return pack_context(_dependency_files() | _proxy_files(DEPENDENCY_STEPS))
 
 
+@cache
+def _default_name() -> str:
+    return f"straybit-proxy:{distribution('straybit').version}-{crc32(build_context()):08x}"
+
+
 def _exists(engine: Engine, name: str) -> bool:
-    return bool(engine.ask(lambda api: api.images(name), "images cannot be listed"))
+    return read_labels(engine, name) is not None
 
 
 def _packages() -> list[str]:

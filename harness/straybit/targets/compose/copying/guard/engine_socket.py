@@ -12,16 +12,15 @@ import socketserver
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 from io import BufferedIOBase
 from pathlib import Path
-from tempfile import mkdtemp
 
 from straybit.backends.containers.engine import EngineError, client_environment
-from straybit.backends.containers.guardian import FolderRemoval, Guardian
+from straybit.backends.temporary import folder_for_sockets
 from straybit.targets.compose.copying.guard.rules import Request
 
 CHUNK_BYTES = 256 * 1024
@@ -47,10 +46,8 @@ class _Server(socketserver.ThreadingUnixStreamServer):
 @contextmanager
 def engine_socket(host: str, explain_refusal: ExplainRefusal) -> Iterator[str]:
     """Serve during the block, and yield the value for DOCKER_HOST. `host` is the engine's."""
-    with closing(Guardian()) as guardian:
-        folder = mkdtemp(prefix="straybit-guard-", dir="/tmp")  # a socket's path must be short
-        guardian.set_undo("socket", [FolderRemoval(folder)])
-        path = Path(folder, "docker.sock")
+    with folder_for_sockets("guard") as folder:
+        path = folder / "docker.sock"
         with _Server(path, host, explain_refusal) as server:
             serve = partial(server.serve_forever, POLL_INTERVAL_S)
             threading.Thread(target=serve, name="straybit-guard", daemon=True).start()
