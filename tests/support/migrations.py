@@ -73,8 +73,8 @@ class Application:
         details = SimpleNamespace(created_unix=created, state=SimpleNamespace(started_unix=0))
         return FileReader(self, details)
 
-    def read_values(self):
-        inventory = Inventory()
+    def read_values(self, earlier=None):
+        inventory = Inventory(earlier=earlier)
         if store := self.store:
             add_store(inventory, "db", ["a"], lambda *_: store.connect(), now_unix=time.time())
         for path in self.reader.take_census(STORAGES, ()).databases:
@@ -89,7 +89,7 @@ class Application:
         first = self.read_values()
         if meanwhile:
             self.run(meanwhile)
-        return Update(self, census, Baseline.of(first, self.read_values(), watched_s=1))
+        return Update(self, census, Baseline.of(first, self.read_values(first), watched_s=1))
 
 
 class Update:

@@ -177,13 +177,6 @@ class IsolationCheck(msgspec.Struct, frozen=True, kw_only=True):
     cases: tuple[IsolationCase, ...] = ()
 
 
-class UpdateAmounts(msgspec.Struct, frozen=True, kw_only=True):
-    """How many of the user's values and files an update has `moved`, and how many are nowhere."""
-
-    moved: int = 0
-    not_found: int = 0
-
-
 class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     """`summary` says what was checked. `intact` writes were read back after the recovery.
 
@@ -195,6 +188,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `own_unread` has a sentence on each part that could not be read, although all worked again.
     `own_compared` counts what was compared, by noun. It is None up to version 0.10.
     `own_intact` counts only the files and the rows of SQLite among that.
+    `own_not_found` counts the values and files that are nowhere after an update, even if accepted.
     `has_own_harm` means that some of that data was lost, wrong or unreadable.
     `possible_losses` are the stores and services that lack some, although that is no proven harm.
     `has_no_data` means that the whole application had nothing of its own to lose.
@@ -202,7 +196,6 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     `harmed_stores` are those with lost or wrong data, if there were several stores.
     `emptied_caches` are the stores with `cache` that have lost writes.
     `lost_s` is how many seconds of writes the restore of a backup has lost.
-    `update` is None unless the trial had an update, which may move the user's data.
     """
 
     summary: str
@@ -226,7 +219,7 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     own_compared: dict[str, int] | None = None
     has_own_harm: bool = False
     possible_losses: tuple[str, ...] = ()
-    update: UpdateAmounts | None = None
+    own_not_found: int = 0
 
     @property
     def has_compared(self) -> bool:

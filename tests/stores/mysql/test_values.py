@@ -38,14 +38,17 @@ def test_another_type_changes_no_value(web):
     update = web.begin_update()
     web.run(f"""
         ALTER TABLE {table} MODIFY name text CHARSET utf8mb4, MODIFY amount decimal(10, 2),
-            MODIFY flag bool, DROP number, DROP at, ADD packed binary(16);
+            MODIFY flag bool, DROP number, MODIFY at date, ADD packed binary(16);
         UPDATE {table} SET packed = unhex(token), token = NULL, doc = json_detailed(doc)
     """)
     assert update.judge() == []
 
-    web.run(f"UPDATE IGNORE {table} SET name = convert(name USING ascii)")
+    web.run(
+        f"UPDATE IGNORE {table} SET name = convert(name USING ascii), at = if(amount > 2, at, NULL)"
+    )
     (line,) = update.judge()
-    assert line.endswith("has lost 3 of the 30 values in its column name")
+    assert "has lost 3 of the 30 values in its column name" in line
+    assert line.endswith("2 of the 30 values in its column at")
 
 
 def test_an_empty_database_beside_the_old_one_fails(web):

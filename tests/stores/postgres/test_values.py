@@ -50,6 +50,24 @@ def test_another_type_changes_no_value(web):
     assert update.check()[0].compared_values == 30 * 9
 
 
+@pytest.mark.parametrize("repeats", [1, 400], ids=["in its pages", "outside its pages"])
+def test_all_rows_are_read(web, repeats):
+    """The first case has many ranges of pages, and one without any row. Times are counted."""
+    rows = 1_000 if repeats > 1 else 60_000
+    web.run(f"""
+        CREATE TABLE notes (n int, due date, body text);
+        ALTER TABLE notes ALTER body SET STORAGE EXTERNAL;
+        INSERT INTO notes SELECT n, now(), repeat(md5(n::text), {repeats})
+            FROM generate_series(1, {rows}) n;
+        DELETE FROM notes WHERE n BETWEEN 10001 AND 40000
+    """)
+    update = web.begin_update()
+    web.run(f"UPDATE notes SET body = NULL, due = NULL WHERE n IN (1, {rows})")
+    (line,) = update.judge()
+    share = f"2 of the {min(rows, 30_000):,} values in its column"
+    assert line.endswith(f"has lost {share} body, and {share} due")
+
+
 def test_a_table_that_may_not_be_read_is_not_called_lost(web, driven, address):
     """The next table is read on a new connection."""
     web.run("""
@@ -63,3 +81,13 @@ def test_a_table_that_may_not_be_read_is_not_called_lost(web, driven, address):
     check, _ = update.check()
     assert [change.dataset.name for change in check.changes] == ["postgres.public.a"]
     assert (check.compared_values, check.update.databases[0].lost) == (1, 0)
+
+
+def test_only_a_table_that_was_written_is_read_again(web):
+    """That second reading shows what changes without an update."""
+    web.run("CREATE TABLE a AS SELECT 'at rest' AS text; CREATE TABLE b AS SELECT 'busy' AS text")
+    first = web.read_values()
+    web.run("UPDATE b SET text = 'still busy'")
+    second = web.read_values(first)
+    reused = {at.table.name: one is first.values[at] for at, one in second.values.items()}
+    assert reused == {"public.a": True, "public.b": False}

@@ -21,6 +21,7 @@ CREATE TABLE orders (id integer PRIMARY KEY, customer_id int REFERENCES customer
     CASE n % 2 WHEN 0 THEN 'paid' ELSE 'new' END, n % 4 = 0, 1700000000 + n, n FROM numbers;
 """
 ORDERS = f"your table {DATABASE}:orders in web has lost"
+REPLACED = "(it has others instead)"
 WORKLOAD_ID = "sbdata0123456789abcd"
 
 
@@ -77,8 +78,11 @@ def test_a_migration_that_keeps_the_values_passes(shop, migration):
     ("migration", "loss"),
     [
         ("UPDATE orders SET note = NULL WHERE id < 4", "3 of the 20 values in its column note"),
-        ("UPDATE orders SET price = round(price)", "10 of the 20 values in its column price"),
-        ("UPDATE orders SET state = 'new'", "10 of the 20 values in its column state"),
+        (
+            "UPDATE orders SET price = round(price)",
+            f"10 of the 20 values in its column price {REPLACED}",
+        ),
+        ("UPDATE orders SET state = 'new'", f"10 of the 20 values in its column state {REPLACED}"),
         ("UPDATE orders SET is_gift = 0 WHERE id = 4", "1 of the 5 values in its column is_gift"),
         (
             "UPDATE orders SET customer_id = NULL WHERE id < 3",
@@ -103,7 +107,7 @@ def test_a_partial_loss_fails_with_its_column_and_count(shop, migration, loss):
     ("migration", "loss"),
     [
         ("ALTER TABLE orders DROP note", "all 20 values in its column note"),
-        ("UPDATE orders SET note = hex(note)", "all 20 values in its column note"),
+        ("UPDATE orders SET note = hex(note)", f"all 20 values in its column note {REPLACED}"),
         ("UPDATE orders SET customer_id = NULL", "all 20 values in its column customer_id"),
         (
             "ALTER TABLE orders DROP is_gift; ALTER TABLE orders ADD is_open bool DEFAULT 1",
@@ -172,6 +176,33 @@ def test_the_record_of_a_framework_needs_no_acceptance(shop, table):
     """Each migration changes it."""
     shop.run(f"CREATE TABLE {table} (name text); INSERT INTO {table} VALUES ('first'), ('second')")
     assert judge(shop, f"UPDATE {table} SET name = 'third' WHERE name = 'first'") == []
+
+
+@pytest.mark.parametrize(
+    ("migration", "loss"),
+    [
+        ("UPDATE orders SET due = strftime('%s', due), locked_at = NULL", ""),
+        ("ALTER TABLE orders DROP due", ""),
+        ("UPDATE orders SET due = NULL WHERE id < 3", f"{ORDERS} 2 of the 20 values"),
+        ("UPDATE orders SET due = NULL", f"open: {ORDERS} all 20 values"),
+    ],
+)
+def test_times_may_change_but_not_vanish_from_their_column(shop, migration, loss):
+    """Those that the application sets by itself may."""
+    shop.run("ALTER TABLE orders ADD due; ALTER TABLE orders ADD locked_at")
+    shop.run("UPDATE orders SET due = '2030-01-02', locked_at = '2026-01-02 10:00:00'")
+    assert judge(shop, migration) == [f"{loss} in its column due"] * bool(loss)
+
+
+def test_a_time_may_be_a_number(web):
+    """Both its name and its size must suggest that."""
+    web.run("""
+        CREATE TABLE people (last_seen, phone, last_score);
+        INSERT INTO people VALUES (1700000000123, 1700000001, 5), (1700000000456, 1700000002, 6)
+    """)
+    assert judge(web, "UPDATE people SET last_seen = last_seen + 1") == []
+    for column in ("phone", "last_score"):
+        assert judge(web, f"UPDATE people SET {column} = {column} + 1")
 
 
 def test_only_the_version_among_the_settings_may_change(web):
@@ -304,7 +335,7 @@ LIST = "<h1>Orders</h1><li>a note on order 1</li>\n<li> a note on order 2 </li>"
         (LIST, '[{"note": "a note on order \\u0031"}, {"note": "a note on order 2"}]', ""),
         (LIST, f"<li>{WORKLOAD_ID}</li>", ""),
         (LIST + "<a>paid</a>", LIST, ""),
-        (LIST, "<h1>Orders</h1>", "all 2 values"),
+        (LIST, "<h1>Orders</h1>", "any of the 2 values"),
         (
             '{"notes": ["a note on order 1", "a note on order 2"]}',
             "a note on order 2",

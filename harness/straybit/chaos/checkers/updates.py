@@ -38,8 +38,7 @@ def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
     if (update := check.update) is not None:
         for database in update.databases:
             rules = _Rules(database, update, check)
-            yield from rules.judge_whole() or rules.judge_columns()
-            yield from rules.judge_pages()
+            yield from rules.judge_whole() or [*rules.judge_columns(), *rules.judge_pages()]
 
 
 def list_accepted(check: OwnDataCheck) -> list[ColumnLoss]:
@@ -115,6 +114,8 @@ class _Rules:
             name = name_change(hidden.service, f"page:{hidden.page}")
             if name not in self.update.accepted:
                 values = _count_share(hidden.count, hidden.total)
+                if hidden.count == hidden.total > 1:
+                    values = f"any of the {hidden.total:,} values"
                 yield UpdateLoss(
                     dataset=Dataset("page", hidden.page),
                     predicate=(
@@ -138,6 +139,8 @@ def _describe_columns(losses: Sequence[ColumnLoss]) -> str:
         phrase = f"{_count_share(loss.count, loss.total)} in its column {loss.column}"
         if loss.is_cut:
             phrase += " (cut short)"
+        elif loss.is_replaced:
+            phrase += " (it has others instead)"
         elif loss.is_whole and loss.count < loss.total:
             phrase += " (all with some keys in its JSON)"
         phrases.append(phrase)

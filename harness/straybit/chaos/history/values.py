@@ -21,6 +21,8 @@ class ColumnLoss(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether those are all its values, or all with some keys in its JSON."""
     is_cut: bool = False
     """Whether a limit of length has cut them short."""
+    is_replaced: bool = False
+    """Whether it has at least as many values as before."""
     is_dropped: bool = False
     """Whether its table no longer has such a column, or is gone."""
     is_of_table: bool = False

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from straybit.chaos.checkers.messages.wording import count_of
-from straybit.journal.data_checks import DataCheck, LaneKind, UpdateAmounts
+from straybit.journal.data_checks import DataCheck, LaneKind
 from straybit.report.suite.wording import in_stores, join_phrases
 
 
@@ -28,8 +28,6 @@ class DataAmounts:
     harmed_keys: int
     unread_keys: int
     own: Mapping[str, int]
-    update: UpdateAmounts | None
-    """That of the last update, if all trials that compared the user's data had one."""
     has_own_harm: bool
     possible_losses: tuple[str, ...]
     harmed_stores: tuple[str, ...]
@@ -50,7 +48,6 @@ class DataAmounts:
         own = Counter[str]()
         for check in checks:
             own |= Counter(check.own_compared)
-        updates = [check.update for check in checks if check.own_compared]
         return cls(
             intact=sum(check.intact for check in checks) - repeated,
             lost=sum(lane.lost for lane in lanes),
@@ -61,7 +58,6 @@ class DataAmounts:
             harmed_keys=sum(keys.harmed for keys in mixed),
             unread_keys=sum(keys.unread for keys in mixed),
             own=own,
-            update=updates[-1] if updates and None not in updates else None,
             has_own_harm=any(check.has_own_harm for check in checks),
             possible_losses=tuple(name for check in checks for name in check.possible_losses),
             harmed_stores=tuple(store for check in checks for store in check.harmed_stores),
@@ -124,15 +120,8 @@ class DataAmounts:
         return f"{join_phrases(items)} of your own" if items else ""
 
     def _describe_own(self) -> Iterator[str]:
-        update = self.update
-        if update and not (update.not_found or self.has_own_harm):
-            yield f"{self._own_items} {'is' if sum(self.own.values()) == 1 else 'are'} kept"
-        elif self.own:
+        if self.own:
             yield f"{self._own_items} compared"
-        if update and update.moved:
-            yield f"{update.moved:,} moved"
-        if update and update.not_found:
-            yield f"{update.not_found:,} not found"
         if self.has_own_harm:
             yield "some of your own data is lost, wrong or unreadable"
         if self.possible_losses:
@@ -142,5 +131,4 @@ class DataAmounts:
 def _is_partial(check: DataCheck) -> bool:
     has_writes = any(lane.acknowledged for lane in check.lanes)
     lacks_writes = has_writes and not check.was_read
-    lacks_values = check.update is not None and check.update.not_found > 0
-    return lacks_writes or lacks_values or not check.has_compared or bool(check.own_unread)
+    return lacks_writes or not check.has_compared or bool(check.own_unread or check.own_not_found)

@@ -28,7 +28,13 @@ def select_cells(
     stored = records(f"SHOW COLUMNS FROM {table} WHERE Extra NOT LIKE '%VIRTUAL%'")
     references = {row["name"] for row in records(fill_in(_REFERENCES, dataset))}
     columns = [
-        Column(one["Field"], _is_generated(one), one["Field"] in references) for one in stored
+        Column(
+            column["Field"],
+            is_generated=_is_generated(column),
+            is_reference=column["Field"] in references,
+            is_time=bool(_TIME_TYPES.match(str(column["Type"]))),
+        )
+        for column in stored
     ]
     return columns, f"SELECT {', '.join(map(_select_cell, stored))} FROM {table}"
 
@@ -41,5 +47,5 @@ def _select_cell(column: _Record) -> str:
     """The session converts each text to UTF-8, so another character set changes no value."""
     name, type_name = quote_name(column["Field"]), str(column["Type"])
     if _TIME_TYPES.match(type_name):
-        return f"cast({name} AS char)" if names_expiry(column["Field"]) else "NULL"
+        return f"cast({name} AS char)" if names_expiry(column["Field"]) else f"{name} > 0"
     return f"{name} + 0" if type_name.startswith("bit") else name

@@ -13,6 +13,8 @@ from straybit.stores.own_data.values.tables import Cell, Column, Row, TableRows,
 from straybit.stores.postgres.contents import find_sql_name, name_table
 from straybit.stores.sql import SqlResult
 
+BUNDLE_PAGES = 128
+
 _COLUMNS = """
 SELECT attname, quote_ident(attname), base.typname, base.typcategory::text,
     attidentity <> ''
@@ -24,6 +26,23 @@ FROM pg_attribute JOIN pg_type own ON own.oid = atttypid
     LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
 WHERE attnum > 0 AND NOT attisdropped AND attrelid = (SELECT c.oid {table})
 ORDER BY attnum
+"""
+# The client takes longer for each row of a reply than for its cells, so one has a range of pages.
+# Only since version 14 can the server scan such a range. Large cells are outside those pages.
+_STORAGE = """
+SELECT pg_relation_size(c.oid) / current_setting('block_size')::int,
+    current_setting('server_version_num')::int >= 140000
+        AND coalesce(pg_relation_size(nullif(reltoastrelid, 0)), 0) < 10000000
+{table}
+"""
+# The last range has no end, since the table may have grown.
+_BUNDLES = """
+SELECT bundle FROM generate_series(0, {pages}, {step}) AS straybit_range (straybit_page), LATERAL (
+    SELECT string_agg({cells}, ',') AS bundle FROM ONLY {table}
+    WHERE ctid >= format('(%s,0)', straybit_page)::tid AND ctid < format('(%s,0)',
+        CASE WHEN straybit_page + {step} > {pages} THEN 4294967295 ELSE straybit_page + {step} END
+    )::tid
+) AS bundles WHERE bundle IS NOT NULL
 """
 _AS_TEXT = {
     "bool": "{}::int::text",
@@ -49,7 +68,7 @@ class _Column(NamedTuple):
     @property
     def as_text(self) -> str:
         if self.category == _TIMES and not names_expiry(self.name):
-            return "NULL::text"
+            return f"CASE WHEN {self.sql_name} IS NOT NULL THEN '1' END"
         if self.category in _ARRAYS_AND_RECORDS:
             return f"to_json({self.sql_name})::text"
         return _AS_TEXT.get(self.type_name, "{}::text").format(self.sql_name)
@@ -62,15 +81,25 @@ def open_rows(ask: _Ask, dataset: Dataset) -> TableRows:
     binary = [index for index, column in enumerate(columns) if column.type_name == "bytea"]
     # The client parses one JSON array several times as fast as the same cells.
     cells = f"to_json(ARRAY[{', '.join(column.as_text for column in columns)}]::text[])::text"
-    ask(f"BEGIN; DECLARE straybit NO SCROLL CURSOR FOR SELECT {cells} FROM ONLY {table}")
+    ((pages, can_bundle),) = ask(_STORAGE.format(table=name_table(dataset))).rows
+    query = f"SELECT {cells} FROM ONLY {table}"
+    if can_bundle:
+        query = _BUNDLES.format(cells=cells, table=table, pages=pages, step=BUNDLE_PAGES)
+    ask("SET statement_timeout = 0")  # the client has a time limit
+    (writes,) = ask(f"SELECT count(*), sum(xmin::text::bigint) FROM ONLY {table}").rows
+    ask(f"BEGIN; DECLARE straybit NO SCROLL CURSOR FOR {query}")
 
     def fetch(count: int) -> Sequence[Row]:
-        arrays = ",".join(array for (array,) in ask(f"FETCH {count} FROM straybit").rows)
+        fetched = ask(f"FETCH {1 if can_bundle else count} FROM straybit").rows
+        arrays = ",".join(array for (array,) in fetched)
         rows: list[list[Cell]] = _DECODER.decode(f"[{arrays}]")
         for index in binary:
             for row in rows:
                 row[index] = bytes.fromhex(str(row[index] or ""))
         return rows
 
-    declared = [Column(one.name, one.is_generated, one.is_reference) for one in columns]
-    return TableRows(declared, fetch_batches(fetch))
+    declared = [
+        Column(one.name, one.is_generated, one.is_reference, one.category == _TIMES)
+        for one in columns
+    ]
+    return TableRows(declared, fetch_batches(fetch), version=(*columns, *writes))

@@ -35,7 +35,7 @@ def history_of(update, **options):
 
 
 def summarize(history):
-    return str(DataAmounts.of([record_data(history, zero=0)]))
+    return record_data(history, zero=0).summary
 
 
 def test_the_summary_says_what_is_kept_and_what_has_moved(web):
@@ -43,7 +43,7 @@ def test_the_summary_says_what_is_kept_and_what_has_moved(web):
     update = web.begin_update()
     migrate_notes(web, "good")
     history = history_of(update)
-    assert summarize(history) == "150 values and 50 files of your own are kept; 200 moved"
+    assert summarize(history) == "150 values and 50 files are kept; 200 moved"
     assert not list(find_unread(history))
 
 
@@ -65,7 +65,8 @@ def test_one_line_accepts_all_dropped_columns(web):
 
     history = history_of(update, accepted=names)
     assert not list(find_unread(history))
-    assert summarize(history) == "502 values and 50 files of your own compared; 352 not found"
+    assert summarize(history) == "352 of 502 values and 50 files were not found"
+    assert DataAmounts.of([record_data(history, zero=0)]).is_partial
 
 
 def test_a_failure_has_the_line_that_accepts_it_and_the_gaps(web):

@@ -15,7 +15,11 @@ from straybit.chaos.checkers.data.own_files import (
     describe_warnings,
     lacks_data,
 )
-from straybit.chaos.checkers.data.own_values import count_update, describe_values
+from straybit.chaos.checkers.data.own_values import (
+    count_not_found,
+    describe_values,
+    summarize_update,
+)
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext, Risk
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.checkers.own_data import DatasetHarm, judge_own_data, was_left_behind
@@ -112,6 +116,8 @@ class OwnDataFindings(DataFindings):
     def describe(self) -> tuple[list[str], list[str]]:
         """See DataFindings. The notes of `add_to` say how much was checked."""
         problems = [*self.harm, *sentences(self.unread)]
+        if not problems and (summary := summarize_update(self.history.own_data)):
+            return problems, [summary]
         is_alone = not (problems or self.history.workloads)
         return problems, ["no loss of your own data was found"] if is_alone else []
 
@@ -146,7 +152,7 @@ class OwnDataFindings(DataFindings):
             own_unread=tuple(unread),
             own_intact=count_compared(checks),
             has_no_data=is_empty,
-            update=count_update(checks),
+            own_not_found=count_not_found(checks),
         )
 
     def _describe_doubts(self) -> Iterator[str]:

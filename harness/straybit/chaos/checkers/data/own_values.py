@@ -7,21 +7,37 @@ from collections.abc import Iterator, Sequence
 from straybit.chaos.checkers.data.own_files import list_some
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.chaos.checkers.updates import list_accepted
-from straybit.chaos.history.own_data import OwnDataCheck
-from straybit.journal.data_checks import UpdateAmounts
+from straybit.chaos.history.own_data import FileCheck, OwnDataCheck
 
 
-def count_update(checks: Sequence[OwnDataCheck]) -> UpdateAmounts | None:
-    """Return what an update has moved and lost, or None if the trial had no update."""
-    if not any(check.update for check in checks):
-        return None
+def count_not_found(checks: Sequence[OwnDataCheck]) -> int:
+    """Count the values and files that are nowhere after an update, even if that is accepted."""
+    databases = (one for check in checks if check.update for one in check.update.databases)
+    files = (check.files for check in checks if check.update and check.files)
+    folders = (folder for one in files for folder in one.folders if not folder.disposable)
+    return sum(database.lost for database in databases) + sum(folder.count for folder in folders)
+
+
+def summarize_update(checks: Sequence[OwnDataCheck]) -> str:
+    """Return a line such as `906 values and 12 files are kept; 30 moved`, or an empty string."""
     databases = [one for check in checks if check.update for one in check.update.databases]
     files = [check.files for check in checks if check.update and check.files]
-    folders = (folder for one in files for folder in one.folders if not folder.disposable)
-    return UpdateAmounts(
-        moved=sum(one.moved for one in databases) + sum(one.moved for one in files),
-        not_found=sum(one.lost for one in databases) + sum(folder.count for folder in folders),
-    )
+    counts = {
+        "value": sum(database.compared for database in databases),
+        "file": sum(one.at_rest - _count_disposable(one) for one in files),
+    }
+    if not (amounts := [count_of(count, noun) for noun, count in counts.items() if count > 0]):
+        return ""
+    subject = " and ".join(amounts)
+    line = f"{subject} {'is' if sum(counts.values()) == 1 else 'are'} kept"
+    if not_found := count_not_found(checks):
+        line = f"{not_found:,} of {subject} {'was' if not_found == 1 else 'were'} not found"
+    moved = sum(database.moved for database in databases) + sum(one.moved for one in files)
+    return f"{line}; {moved:,} moved" if moved else line
+
+
+def _count_disposable(files: FileCheck) -> int:
+    return sum(folder.count for folder in files.folders if folder.disposable)
 
 
 def describe_values(check: OwnDataCheck) -> str:

@@ -8,6 +8,7 @@ inventory    all values of an application at one moment
 baseline     the values that an update owes
 heirs        the columns that have got the values of another
 losses       how many values of each column are nowhere
+times        how many times a column has lost
 twins        new databases with the tables of an old one
 pages        the values that a page shows
 comparison   all of that, as records for a history

@@ -20,7 +20,7 @@ from tempfile import SpooledTemporaryFile
 from typing import NamedTuple
 
 SLICES = 1_024
-RUN_LENGTH = 65_536
+RUN_LENGTH = 32_768
 MAX_LOADED = 500_000
 """How many digests an operation loads at a time."""
 MAX_MEMORY_BYTES = 16 * 10**6
@@ -138,7 +138,7 @@ class BagWriter:
 
     def __init__(self, spool: Spool) -> None:
         self._spool = spool
-        self._pending = array("q")
+        self._pending: list[int] = []
         self._runs: list[_Run] = []
         self._checksum = 0
 
@@ -149,7 +149,8 @@ class BagWriter:
             self._write_run()
 
     def _write_run(self) -> None:
-        digests, self._pending = sorted(self._pending), array("q")
+        """Floats sort much faster than large integers, and are exact enough to find a slice."""
+        digests, self._pending = sorted(self._pending, key=float), []
         bounds = _BOUNDS if len(digests) > SLICES else ()
         fences = array("I", [bisect_left(digests, bound) for bound in bounds])
         self._runs.append(_Run(self._spool, self._spool.append(digests), len(digests), fences))

@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 
 from straybit.stores.own_data.habits import MARGIN
-from straybit.stores.own_data.values.inventory import Address, Inventory
+from straybit.stores.own_data.values.inventory import Address, Inventory, TableFacts
 from straybit.stores.own_data.values.roles import Role
 from straybit.stores.own_data.values.tables import Table
 
@@ -57,8 +57,12 @@ class Baseline:
                 resting[address] = values
             elif bag := values.bag.minus(values.bag.minus(first.bag_at(address))):
                 resting[address] = replace(values, bag=bag)
+        tables = {
+            table: _keep_resting_times(first.tables.get(table, facts), facts)
+            for table, facts in second.tables.items()
+        }
         return cls(
-            inventory=replace(second, values=resting),
+            inventory=replace(second, tables=tables, values=resting),
             turnover=Turnover.between(first, second),
             watched_s=watched_s,
         )
@@ -75,3 +79,10 @@ class Baseline:
         facts = self.inventory.tables[address.table]
         values_per_row = self.inventory.bag_at(address).size / max(1, facts.rows)
         return facts.expiring * max(1.0, values_per_row)
+
+
+def _keep_resting_times(first: TableFacts, second: TableFacts) -> TableFacts:
+    times = [
+        column for column in second.times if second.filled[column] >= first.filled.get(column, 0)
+    ]
+    return second._replace(times=times)

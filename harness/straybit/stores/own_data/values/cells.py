@@ -11,8 +11,9 @@ import hashlib
 import json
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import filterfalse
+from typing import cast
 
 from straybit.stores.own_data.values.tables import Cell
 
@@ -30,13 +31,19 @@ _IS_TIME = re.compile(_TIME).fullmatch
 _IS_UUID = re.compile(_UUID).fullmatch
 _IS_DECIMAL = re.compile(_DECIMAL).fullmatch
 _IS_SPECIAL = re.compile(rf'[\[{{"]|(?:{_TIME}|{_UUID}|{_DECIMAL}|[tT]rue)\Z').match
+# One search in many texts, each between two NULs, is much quicker than a test of each.
+_UNUSUAL_WHOLE = rf"{_TIME}|{_UUID}|{_DECIMAL}|0|true|True|false|False|null"
+_find_unusual = re.compile(rf'\0(?:[\s\[{{"]|(?<=\s\0)|(?:{_UNUSUAL_WHOLE})\0)').search
 _DECODE_JSON = json.JSONDecoder(parse_int=str, parse_float=str, parse_constant=str).decode
 
 
 def list_texts(cells: Iterable[Cell]) -> list[str]:
     """Return the text of each cell that has any."""
     present = list(filter(None, cells))
-    if bytes in set(map(type, present)):
+    types = set(map(type, present))
+    if types == {str}:
+        return cast("list[str]", present)
+    if bytes in types:
         return [_decode(cell) if isinstance(cell, bytes) else str(cell) for cell in present]
     return list(map(str, present))
 
@@ -52,14 +59,21 @@ def _hash_as_file(data: bytes) -> str:
     return hashlib.sha1(data, usedforsecurity=False).hexdigest()
 
 
+def is_time(text: str) -> bool:
+    """Return whether a text is a date or a time, as SQL and ISO 8601 write them."""
+    return bool(_IS_TIME(text))
+
+
 def is_json(text: str) -> bool:
     """Return whether a text begins like a JSON object or array."""
     return text.startswith(("{", "["))
 
 
-def find_values(texts: Sequence[str]) -> dict[str, list[str]]:
+def find_values(texts: Sequence[str]) -> Mapping[str, Sequence[str]]:
     """Return the values in some texts, by the key that they have in JSON, or else by `PLAIN`."""
-    trimmed = [text if len(text) > LONG_LENGTH else text.strip() for text in texts]
+    if all(texts) and not _find_unusual("\0".join(["", *texts, ""])):
+        return {PLAIN: texts}
+    trimmed = map(_trim, texts)
     filled = list(filterfalse(_BLANKS.__contains__, trimmed))
     special = list(filter(_IS_SPECIAL, filled))
     values: dict[str, list[str]] = defaultdict(list)
@@ -68,6 +82,11 @@ def find_values(texts: Sequence[str]) -> dict[str, list[str]]:
         for key, value in _take_apart(text, PLAIN):
             values[key].append(value)
     return values
+
+
+def _trim(text: str) -> str:
+    """A long value stays as it is, so that it equals a file with its bytes."""
+    return text if len(text) > LONG_LENGTH else text.strip()
 
 
 def _take_apart(node: object, key: str) -> Iterator[tuple[str, str]]:
@@ -81,7 +100,7 @@ def _take_apart(node: object, key: str) -> Iterator[tuple[str, str]]:
         elif node is True:
             yield key, "1"
         elif isinstance(node, str):
-            text = node if len(node) > LONG_LENGTH else node.strip()
+            text = _trim(node)
             if not _IS_SPECIAL(text):
                 value = text
             elif (inner := _parse(text)) is not None:
@@ -120,10 +139,9 @@ def digest_value(value: str) -> int:
     return hash(value)
 
 
-def digest_values(values: Sequence[str]) -> Iterable[int]:
-    """Return the digest of each value."""
-    has_long = max(map(len, values), default=0) > LONG_LENGTH
-    return map(digest_value if has_long else hash, values)
+def digest_values(values: Sequence[str], *, max_length: int) -> Iterable[int]:
+    """Return the digest of each value. None is longer than `max_length`."""
+    return map(digest_value if max_length > LONG_LENGTH else hash, values)
 
 
 def digest_file(sha1: str) -> int:

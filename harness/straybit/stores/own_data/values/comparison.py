@@ -18,6 +18,7 @@ from straybit.stores.own_data.values.losses import Whereabouts, trace_values
 from straybit.stores.own_data.values.pages import PageText, find_hidden, locate_pieces
 from straybit.stores.own_data.values.roles import is_record_of_framework
 from straybit.stores.own_data.values.tables import Database
+from straybit.stores.own_data.values.times import find_lost_times
 from straybit.stores.own_data.values.twins import find_twins, looks_abandoned
 
 
@@ -128,12 +129,14 @@ class ValueComparison:
         routine = [address for address, one in lost.items() if self._is_routine(address, one)]
         harmed = {address: one for address, one in lost.items() if address not in routine}
         vacated = (address for address, one in traced.items() if one.moved)
+        of_times = list(find_lost_times(database, self._before, after))
+        compared = sum(owed.values()) + sum(loss.total for loss in of_times)
         result = DatabaseValues(
             name=database.name,
-            compared=sum(owed.values()) - sum(lost[address].lost for address in routine),
+            compared=compared - sum(lost[address].lost for address in routine),
             moved=sum(one.moved for one in traced.values()),
             vacated=tuple(dict.fromkeys(_name_place(address, after) for address in vacated)),
-            losses=tuple(_list_losses(harmed, owed, after)),
+            losses=(*_list_losses(harmed, owed, after), *of_times),
             restless=tuple(dict.fromkeys(map(_name_column, routine))),
         )
         has_few_rows = 2 * _count_rows(after, database) <= _count_rows(self._before, database)
@@ -184,14 +187,16 @@ def _list_losses(
             total=totals[column],
             is_whole=wholly_lost.issuperset(addresses),
             is_cut=any(harmed[address].is_cut for address in addresses),
+            is_replaced=all(after.bag_at(one).size >= owed[one] for one in addresses),
             is_dropped=not after.has_column(column),
             is_of_table=column.table not in with_values,
         )
 
 
 def _count_rows(inventory: Inventory, database: Database) -> int:
-    tables = inventory.tables_in(database).items()
-    return sum(facts.rows for name, facts in tables if not is_record_of_framework(name))
+    own = (table for table in inventory.tables if table.database == database)
+    tables = (table for table in own if not is_record_of_framework(table.short_name))
+    return sum(inventory.tables[table].rows for table in tables)
 
 
 def _name_column(address: Address) -> str:

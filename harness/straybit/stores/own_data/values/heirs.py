@@ -135,7 +135,7 @@ class Heirs:
     def _looks_renamed(self, old: Table, new: Table) -> bool:
         before, after = self._before.tables[old], self._after.tables[new]
         has_same_columns = before.columns <= after.columns
-        return old.name == new.name or has_same_columns or before.rows == after.rows
+        return old.short_name == new.short_name or has_same_columns or before.rows == after.rows
 
     def successor_of(self, table: Table) -> Table | None:
         """Return the table that has the rows of one with missing values now, if there is any."""

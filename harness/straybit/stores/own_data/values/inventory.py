@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import statistics
 from array import array
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import filterfalse
@@ -21,6 +21,7 @@ from straybit.stores.own_data.values.cells import (
     digest_values,
     find_values,
     is_json,
+    is_time,
     list_texts,
 )
 from straybit.stores.own_data.values.roles import (
@@ -29,6 +30,7 @@ from straybit.stores.own_data.values.roles import (
     choose_role,
     find_setting_names,
     is_record_of_framework,
+    names_own_time,
     names_version,
 )
 from straybit.stores.own_data.values.tables import Column, Database, Row, Table, TableRows
@@ -76,11 +78,20 @@ class Values:
 
 
 class TableFacts(NamedTuple):
-    """The `columns` of a table, its number of `rows`, and how many of those are about to expire."""
+    """The number of a table's `rows`, and how many of those are about to expire."""
 
-    columns: frozenset[str]
     rows: int
-    expiring: int = 0
+    expiring: int
+    filled: Mapping[str, int]
+    """How many cells of each column are not empty."""
+    times: Sequence[str]
+    """The columns with times that the user may have entered."""
+    version: Hashable = None
+
+    @property
+    def columns(self) -> frozenset[str]:
+        """The names of its columns."""
+        return frozenset(self.filled)
 
 
 @dataclass(frozen=True)
@@ -92,15 +103,26 @@ class Inventory:
     unread: dict[Table, str] = field(default_factory=dict)
     """The error for each table that could not be read. An empty name stands for all."""
     spool: Spool = field(default_factory=Spool, repr=False)
+    earlier: Inventory | None = field(default=None, repr=False)
+    """One of the same servers, whose tables need not be read again if they are unchanged."""
 
     def add_table(self, table: Table, rows: TableRows, *, now_unix: float) -> None:
         """Read a table to its end. If that raises OSError, nothing is added."""
+        if self.earlier is not None and self.earlier._has_version(table, rows.version):
+            values = self.earlier.values.items()
+            self.values.update((at, one) for at, one in values if at.table == table)
+            self.tables[table] = self.earlier.tables[table]
+            return
         reading = _TableReading(table, rows.columns, self.spool, now_unix)
         for batch in rows.batches:
             reading.add(batch)
         self.values.update(reading.finish())
-        names = frozenset(column.name for column in rows.columns)
-        self.tables[table] = TableFacts(names, reading.rows, reading.expiring)
+        self.tables[table] = reading.summarize()._replace(version=rows.version)
+
+    def _has_version(self, table: Table, version: Hashable) -> bool:
+        return (
+            version is not None and table in self.tables and self.tables[table].version == version
+        )
 
     def add_files(self, sha1s: Iterable[str]) -> None:
         """Add the files that an update has written, since it may have put values there."""
@@ -114,7 +136,7 @@ class Inventory:
 
     def has_column(self, address: Address) -> bool:
         """Return whether the column of an address exists, even without any value."""
-        return address.table in self.tables and address.column in self.tables[address.table].columns
+        return address.table in self.tables and address.column in self.tables[address.table].filled
 
     def tables_in(self, database: Database) -> dict[str, TableFacts]:
         """Return the tables of one database by name."""
@@ -142,11 +164,17 @@ class Inventory:
     def with_successor(self, old: Database, new: Database) -> Inventory:
         """Return a view in which a `new` database stands in the place of an `old` one."""
         view = self.without([old, new])
-        for name, facts in self.tables_in(new).items():
-            view.tables[Table(old, name)] = facts
+        old_names = {table.short_name: table.name for table in self.tables if table.database == old}
+        renamed = {}
+        for table, facts in self.tables.items():
+            if table.database == new:
+                is_known = Table(old, table.name) in self.tables
+                name = table.name if is_known else old_names.get(table.short_name, table.name)
+                renamed[table] = Table(old, name)
+                view.tables[renamed[table]] = facts
         for address, values in self.values.items():
-            if address.table.database == new:
-                view.values[address._replace(table=Table(old, address.table.name))] = values
+            if address.table in renamed:
+                view.values[address._replace(table=renamed[address.table])] = values
         return view
 
 
@@ -154,11 +182,12 @@ class _TableReading:
     def __init__(
         self, table: Table, columns: Sequence[Column], spool: Spool, now_unix: float
     ) -> None:
-        self.rows = 0
-        self.expiring = 0
+        self._rows = 0
+        self._expiring = 0
         self._table = table
+        self._is_record = is_record_of_framework(table.short_name)
         self._columns = [_ColumnReading(column, spool) for column in columns]
-        self._setting_names = find_setting_names(table.name, columns)
+        self._setting_names = find_setting_names(table.short_name, columns)
         self._expiries = [index for index, one in enumerate(columns) if names_expiry(one.name)]
         self._horizon = datetime.fromtimestamp(now_unix + HORIZON_S, UTC)
 
@@ -170,9 +199,9 @@ class _TableReading:
         if has_workload:
             rows = list(filterfalse(_is_of_workload, rows))
             texts = [list_texts(cells) for cells in zip(*rows, strict=True)]
-        self.rows += len(rows)
+        self._rows += len(rows)
         if self._expiries:
-            self.expiring += sum(map(self._is_expiring, rows))
+            self._expiring += sum(map(self._is_expiring, rows))
         for column, own in zip(self._columns, texts, strict=bool(rows)):
             column.add(own, has_workload=has_workload)
 
@@ -183,14 +212,19 @@ class _TableReading:
         times = list_texts(row[index] for index in self._expiries)
         return any(is_due(time, self._horizon) for time in times)
 
+    def summarize(self) -> TableFacts:
+        filled = {reading.column.name: reading.filled for reading in self._columns}
+        times = [reading.column.name for reading in self._columns if reading.has_times]
+        entered = [] if self._is_record else list(filterfalse(names_own_time, times))
+        return TableFacts(self._rows, self._expiring, filled, entered)
+
     def finish(self) -> dict[Address, Values]:
-        is_record = is_record_of_framework(self._table.name)
         by_address = {}
         for reading in self._columns:
             for key, values in reading.finish().items():
                 address = Address(self._table, reading.column.name, key)
                 by_address[address] = (
-                    replace(values, role=Role.BOOKKEEPING) if is_record else values
+                    replace(values, role=Role.BOOKKEEPING) if self._is_record else values
                 )
         return by_address
 
@@ -203,10 +237,17 @@ def _is_of_workload(row: Row) -> bool:
 class _ColumnReading:
     def __init__(self, column: Column, spool: Spool) -> None:
         self.column = column
+        self.filled = 0
+        self.has_times = column.is_time
         self._spool = spool
         self._by_key: dict[str, _ValueReading] = {}
 
     def add(self, texts: Sequence[str], *, has_workload: bool) -> None:
+        if texts and not self.filled:
+            self.has_times |= all(map(is_time, texts))
+        self.filled += len(texts)
+        if self.column.is_time:
+            return
         for key, found in find_values(texts).items():
             values = list(filterfalse(_find_workload, found)) if has_workload else found
             if values:
@@ -233,10 +274,11 @@ class _ValueReading:
         self._longest = ""
 
     def add(self, values: Sequence[str]) -> None:
-        self._writer.add(digest_values(values))
+        longest = max(values, key=len)
+        self._writer.add(digest_values(values, max_length=len(longest)))
         wanted = values[: SAMPLE_VALUES - len(self._sample)]
         self._sample += (value[:MAX_CUT_LENGTH] for value in wanted)
-        self._longest = max(self._longest, max(values, key=len), key=len)
+        self._longest = max(self._longest, longest, key=len)
 
     def finish(self, column: Column) -> Values:
         lengths = range(min(len(self._longest), MAX_CUT_LENGTH + 1))

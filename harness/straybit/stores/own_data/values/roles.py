@@ -44,6 +44,14 @@ _WORD_START = re.compile(r"(?<=[a-z])(?=[A-Z])")
 _NAMES_TIME = re.compile(
     r"(^|_)(at|ts|unix|time|timestamp|date|created|updated|modified|expires|expiry)(_ms)?$"
 ).search
+_MAY_NAME_TIME = re.compile(
+    r"last|next|seen|since|until|time|date|stamp|expir|(^|_)(on|ts|ms)$"
+).search
+_NAMES_OWN_TIME = re.compile(
+    "last|next|lock|creat|updat|modif|expir|seen|sync|heartbeat|login|check|retry", re.IGNORECASE
+).search
+_IS_EPOCH = re.compile(r"[12]\d{9}(\.\d+|(\d{3}){0,3})").fullmatch
+"""A time between 2001 and 2065, in seconds or their fractions."""
 _NAMES_COUNTER = re.compile(
     r"^num_|(^|_)(count|counter|hits|views|seq|sequence|version|revision|stream_(id|ordering))$"
 ).search
@@ -55,12 +63,12 @@ _IS_ID = re.compile(r"-?\d+|[\da-f]{32}").fullmatch
 
 def is_record_of_framework(table: str) -> bool:
     """Return whether a table has a framework's record of its migrations or its models."""
-    return bool(_IS_RECORD(table.rpartition(".")[2]))
+    return bool(_IS_RECORD(table))
 
 
 def find_setting_names(table: str, columns: Sequence[Column]) -> list[int]:
     """Return the positions of the columns that name a setting, if the table has settings."""
-    if not _HAS_SETTINGS(table.rpartition(".")[2]):
+    if not _HAS_SETTINGS(table):
         return []
     return [index for index, column in enumerate(columns) if _IS_SETTING_NAME(column.name)]
 
@@ -68,6 +76,11 @@ def find_setting_names(table: str, columns: Sequence[Column]) -> list[int]:
 def names_version(setting: str) -> bool:
     """Return whether a setting is the application's record of its own version."""
     return bool(_NAMES_VERSION(setting))
+
+
+def names_own_time(column: str) -> bool:
+    """Return whether a column's name says that the application sets its times by itself."""
+    return bool(_NAMES_OWN_TIME(column))
 
 
 def are_numbers(values: Sequence[str]) -> bool:
@@ -82,6 +95,8 @@ def choose_role(column: Column, sample: Sequence[str]) -> Role:
     if column.is_generated or (are_ids and _NAMES_KEY(name) and not column.is_reference):
         return Role.KEY
     if are_numbers(sample) and (_NAMES_TIME(name) or _NAMES_COUNTER(name)):
+        return Role.BOOKKEEPING
+    if _MAY_NAME_TIME(name) and all(map(_IS_EPOCH, sample)):
         return Role.BOOKKEEPING
     if are_ids and (column.is_reference or _NAMES_LINK(name)):
         return Role.LINK

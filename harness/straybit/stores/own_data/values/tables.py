@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import NamedTuple
 
@@ -37,6 +37,11 @@ class Table(NamedTuple):
     database: Database
     name: str
 
+    @property
+    def short_name(self) -> str:
+        """Its name without a schema, as another kind of database would have it."""
+        return self.name.rpartition(".")[2]
+
 
 class Column(NamedTuple):
     """A column, and what its table declares about it."""
@@ -45,6 +50,8 @@ class Column(NamedTuple):
     is_generated: bool = False
     """Whether the server numbers it, or gives it random ids."""
     is_reference: bool = False
+    is_time: bool = False
+    """Whether it has dates or times. Its cells then only need to show whether they are empty."""
 
 
 class TableRows(NamedTuple):
@@ -52,6 +59,8 @@ class TableRows(NamedTuple):
 
     columns: Sequence[Column]
     batches: Iterable[Sequence[Row]]
+    version: Hashable = None
+    """A value that changes with each write, if the store has one. It need not outlast an update."""
 
 
 class ValueReader(DatasetReader):

@@ -34,11 +34,12 @@ def looks_abandoned(database: Database, before: Inventory, after: Inventory) -> 
 
 def _list_used_tables(database: Database, inventory: Inventory) -> set[str]:
     tables = (address.table for address, values in inventory.values.items() if values.is_owed)
-    return {table.name for table in tables if table.database == database}
+    return {table.short_name for table in tables if table.database == database}
 
 
 def _has_most(inventory: Inventory, database: Database, tables: Collection[str]) -> bool:
-    return 2 * len(inventory.tables_in(database).keys() & tables) > len(tables)
+    own = {table.short_name for table in inventory.tables if table.database == database}
+    return 2 * len(own.intersection(tables)) > len(tables)
 
 
 def _describe_schema(inventory: Inventory, database: Database) -> dict[str, frozenset[str]]:

@@ -59,6 +59,13 @@ class NodeRoutes:
             details = self._running(name)
             if from_inside:
                 return HOST, self.tunnel_into(name).open_to(HOST, port)
+        except EngineError as error:
+            raise ConnectionError(str(error)) from None
+        return self.to_container(details, port, name=name)
+
+    def to_container(self, details: ContainerDetails, port: int, *, name: str = "it") -> Address:
+        """Return such an address for any running container. Raises ConnectionError."""
+        try:
             address = self._address_of(name, details)
             if gate := self._gate:
                 return HOST, self._tunnel(_GATE, gate, gate).open_to(address, port)

@@ -11,6 +11,7 @@ from functools import cache
 
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S
 from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.files import read_file
 from straybit.backends.containers.route import PortRoute
@@ -130,9 +131,21 @@ class ComposeServices(ComposeContainers):
         stores = filter(None, map(self.known_store, self.names))
         return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
+    def inspect_any(self, name: str) -> ContainerDetails:
+        """Return the details of a container, even if an update has only just added its service."""
+        if name in self.names:
+            return self.inspect(name)
+        summary = self.application.by_name().get(name)
+        if summary is None or (details := self.application.inspect(summary.id)) is None:
+            raise EngineError(f"{name} is gone")
+        return details
+
     def login_source(self, name: str) -> LoginSource:
         """Return the variables, the command and the files of a container."""
-        details = self.details[name]
+        return self.login_source_in(self.details[name])
+
+    def login_source_in(self, details: ContainerDetails) -> LoginSource:
+        """Return the same for a container that need not be under test."""
 
         @cache
         def read_text(path: str) -> str:

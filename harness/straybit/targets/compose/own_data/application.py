@@ -80,7 +80,7 @@ class ApplicationData:
             settings = services.description.own_data.get(service_of(name))
             exempt = (*(settings.patterns if settings else ()), *self._spared.get(name, ()))
             try:
-                details = services.inspect(name)
+                details = services.inspect_any(name)
                 storages = list_storages(services, details, without=without)
                 with reading_files(services, name, details, self._image) as reader:
                     census = reader.take_census(storages, exempt)
@@ -93,7 +93,7 @@ class ApplicationData:
         tasks = []
         for name in names:
             tasks.append(partial(take, name, frozenset(taken)))
-            mounts = services.details[name].mounts
+            mounts = services.details[name].mounts if name in services.names else ()
             taken.update(mount.name for mount in mounts if mount.name and mount.is_writable)
         with waiting_for("the application's files to be listed"):
             LIVE.together(tasks, at_once=MAX_READERS_AT_ONCE)

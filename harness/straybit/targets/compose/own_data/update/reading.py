@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -18,8 +18,10 @@ from straybit.stores.own_data.values.tables import Database, Table
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.own_data import OwnDataSettings
 from straybit.targets.compose.own_data.reader import SETTLE_S
-from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.waiting import waiting_for
+
+AddValues = Callable[[Inventory], None]
+"""Adds the tables of one store."""
 
 _PARTS = ("", "-wal", "-journal")
 """SQLite completes or undoes a transaction from the last two, as it would in the container."""
@@ -27,12 +29,19 @@ _PARTS = ("", "-wal", "-journal")
 
 @waiting_for("all values of your data to be read")
 def read_values(
-    services: ComposeServices, stores: Sequence[DrivenStore], files: Iterable[Database]
+    services: ComposeServices,
+    stores: Iterable[AddValues],
+    files: Iterable[Database],
+    *,
+    earlier: Inventory | None = None,
 ) -> Inventory:
-    """Return the values in some stores and SQLite files. The inventory has any errors."""
-    inventory = Inventory()
-    for store in stores:
-        store.data.add_values(inventory, store.name)
+    """Return the values in some stores and SQLite files. The inventory has any errors.
+
+    An `earlier` one may save time, if there has been no update since.
+    """
+    inventory = Inventory(earlier=earlier)
+    for add_values in stores:
+        add_values(inventory)
     for database in files:
         try:
             _add_file(inventory, services, database)
@@ -58,7 +67,7 @@ def _add_file(inventory: Inventory, services: ComposeServices, database: Databas
 
 def _copy_file(services: ComposeServices, database: Database, copy: Path) -> None:
     """The engine copies the files, so this takes no lock. Nobody may write them meanwhile."""
-    engine, container_id = services.application.engine, services.id_of(database.owner)
+    engine, container_id = services.application.engine, services.inspect_any(database.owner).id
     paths = [database.name + part for part in _PARTS]
     versions = [describe_version(engine, container_id, path) for path in paths]
     for path, part in zip(paths, _PARTS, strict=True):

@@ -8,7 +8,7 @@ If values are missing then, one more restart shows which of them any start repla
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -36,10 +36,10 @@ from straybit.targets.compose.own_data.update.files import (
     study_after,
     study_before,
 )
+from straybit.targets.compose.own_data.update.newcomers import find_newcomers
 from straybit.targets.compose.own_data.update.pages import visit_pages
-from straybit.targets.compose.own_data.update.reading import read_values
+from straybit.targets.compose.own_data.update.reading import AddValues, read_values
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
-from straybit.targets.compose.store_drivers.starts import is_store
 from straybit.waiting import waiting_for
 from straybit_faults.disk.conventions import Conventions
 
@@ -76,6 +76,9 @@ class ApplicationUpdate:
         self._services = services
         self._files = files
         self._stores = stores
+        self._readers: list[AddValues] = [
+            partial(one.data.add_values, store=one.name) for one in stores
+        ]
         self._began_unix = services.clock.unix_now()
         self._old_names = set(services.names)
         self._pages = visit_pages(services)
@@ -83,7 +86,7 @@ class ApplicationUpdate:
         self._watches = {name: files.watch_files(name, one) for name, one in censuses.items()}
         self._before = _keep_listed(censuses)
         self._databases = self._list_databases(self._before)
-        self._baseline = Baseline(inventory=read_values(services, stores, self._databases))
+        self._baseline = Baseline(inventory=read_values(services, self._readers, self._databases))
         self._read_at = LIVE.now()
 
     def keep_resting(self) -> None:
@@ -91,22 +94,27 @@ class ApplicationUpdate:
         LIVE.pause(max(0.0, self._read_at + REST_S - LIVE.now()))
         again = visit_pages(self._services)
         self._pages = {at: text.meet(again[at]) for at, text in self._pages.items() if at in again}
-        second = read_values(self._services, self._stores, self._databases)
+        first = self._baseline.inventory
+        second = read_values(self._services, self._readers, self._databases, earlier=first)
         first_read_at, self._read_at = self._read_at, LIVE.now()
         watched_s = self._read_at - first_read_at
-        self._baseline = Baseline.of(self._baseline.inventory, second, watched_s=watched_s)
+        self._baseline = Baseline.of(first, second, watched_s=watched_s)
 
     def compare(self, *, has_recovered: bool) -> list[OwnDataCheck]:
         """See `UpdateWatch`."""
         if has_recovered:
             self._await_rest()
         views = list(self._view_pages())  # a first request may create a database
-        censuses = self._files.take_censuses(self._list_containers(), study=self._study)
+        newcomers = list(find_newcomers(self._services, self._old_names))
+        names = [*self._watches, *(one.name for one in newcomers if one.store is None)]
+        censuses = self._files.take_censuses(names, study=self._study)
         after = _keep_listed(censuses)
         # The engine also copies a file from a container that has exited.
         unlisted = [one for one in self._databases if isinstance(censuses.get(one.owner), str)]
         databases = [*self._list_databases(after), *unlisted]
-        inventory = read_values(self._services, self._stores, databases)
+        readers = [*self._readers, *(one.add_values for one in newcomers if one.has_values)]
+        read_again = partial(read_values, self._services, readers, databases)
+        inventory = read_again()
         inventory.add_files(list_new_digests(self._before.values(), after.values()))
 
         comparison = ValueComparison(
@@ -118,9 +126,7 @@ class ApplicationUpdate:
         )
         of_files = list(self._compare_files(after, inventory))
         if has_recovered and comparison.may_be_routine and self._restart(after):
-            turnover = Turnover.between(
-                inventory, read_values(self._services, self._stores, databases)
-            )
+            turnover = Turnover.between(inventory, read_again(earlier=inventory))
             baseline = replace(self._baseline, at_restart=turnover)
             comparison = replace(comparison, baseline=baseline)
         checks = UpdateChecks(
@@ -133,13 +139,6 @@ class ApplicationUpdate:
         return [*of_stores, *of_sqlite, *map(checks.of_files, of_files)]
 
     # -- where the data is -------------------------------------------------------------------------
-
-    def _list_containers(self) -> list[str]:
-        """Return those that were read before, and any new one that is no store."""
-        services = self._services
-        new = [name for name in services.names if name not in self._old_names]
-        old = [name for name in self._watches if name in services.names]
-        return [*old, *(name for name in new if not is_store(services, name))]
 
     def _study(self, name: str, reader: FileReader, census: Census) -> Census:
         return study_after(reader, census, self._before.get(name))
@@ -165,8 +164,8 @@ class ApplicationUpdate:
             yield database, SqliteHome(after[database.owner].place_of(database.name))
         for database in self._databases:
             census, discarded = self._before[database.owner], set()
-            with suppress(BackendError, KeyError):  # the update may have removed its service
-                details = self._services.inspect(database.owner)
+            with suppress(BackendError):  # the update may have removed its service
+                details = self._services.inspect_any(database.owner)
                 discarded = find_discarded(self._services, census, details)
             is_discarded = census.point_of(database.name) in discarded
             yield database, SqliteHome(census.place_of(database.name), is_discarded)
@@ -186,20 +185,20 @@ class ApplicationUpdate:
 
     # -- experiments -------------------------------------------------------------------------------
 
-    def _list_started(self, names: Collection[str]) -> list[FileWatch]:
+    def _list_started(self) -> list[FileWatch]:
         """Return the watches of those containers that the update has started."""
         started = []
-        for name in names:
+        for name, watch in self._watches.items():
             with suppress(BackendError):
                 if self._services.inspect(name).state.started_unix > self._began_unix:
-                    started.append(self._watches.get(name) or self._files.watch_files(name, ""))
+                    started.append(watch)
         return started
 
     @waiting_for("the updated application to come to rest", MAX_BUSY_S)
     def _await_rest(self) -> None:
         """A store is busy while a service waits for one of its statements."""
         deadline = LIVE.now() + MAX_BUSY_S
-        watches = self._list_started(self._list_containers())
+        watches = self._list_started()
         in_stores = (name for store in self._stores for name in store.containers)
         watches += (self._files.watch_files(name, "") for name in in_stores)
 
@@ -211,7 +210,7 @@ class ApplicationUpdate:
 
     def _restart(self, after: Mapping[str, Census]) -> bool:
         """Restart each updated service in turn, and return whether all work again."""
-        watches = self._list_started(after)
+        watches = [watch for watch in self._list_started() if watch.store in after]
         try:
             traces = [watch.experiment.run(after[watch.store], ()) for watch in watches]
         except BackendError:
