@@ -89,6 +89,10 @@ def test_a_migration_that_keeps_the_values_passes(shop, migration):
             "2 of the 20 values in its column customer_id",
         ),
         (
+            "UPDATE orders SET customer_id = 1",
+            f"19 of the 20 values in its column customer_id {REPLACED}",
+        ),
+        (
             "UPDATE orders SET note = substr(note, 1, 9)",
             "all 20 values in its column note (cut short)",
         ),

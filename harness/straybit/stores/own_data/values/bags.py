@@ -95,6 +95,10 @@ class Bag:
             digests.update(run.read(slices))
         return digests
 
+    def count_different(self) -> int:
+        """Return how many different digests it has."""
+        return sum(len(self.read_set(slices)) for slices in split_work([self]))
+
     def select(self, digests: Collection[int]) -> set[int]:
         """Return those of some digests that it has."""
         wanted = set(digests)

@@ -80,12 +80,13 @@ class _Tracing:
         return redundant
 
     def _count_fewer_links(self, address: Address) -> int:
-        """Rows may have new numbers, so only the amount of links is compared."""
+        """Rows may have new numbers, so only the amounts of links and targets are compared."""
         before, after = self._before, self._after
         amount = before.bag_at(address).size
         successor = self._heirs.successor_of(address.table)
         if successor and after.has_column(same := address._replace(table=successor)):
-            return max(0, amount - after.bag_at(same).size)
+            old, new = before.bag_at(address), after.bag_at(same)
+            return max(0, old.size - new.size, old.count_different() - new.count_different())
         new_links = (
             values.bag
             for other, values in after.values.items()

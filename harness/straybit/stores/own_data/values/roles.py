@@ -14,7 +14,7 @@ class Role(Enum):
 
     VALUE = auto()
     LINK = auto()
-    """It refers to other rows, which an update may number anew. Only fewer links are a loss."""
+    """It refers to other rows, which an update may number anew. Only fewer of them are a loss."""
     KEY = auto()
     """It has generated ids, which are not compared."""
     BOOKKEEPING = auto()
