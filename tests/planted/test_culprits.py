@@ -3,10 +3,11 @@
 import pytest
 
 from straybit import Kill, TrialFailed
+from straybit.causes.wording import describe_advice
 from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.trial.acceptance import history_behind, risks_behind
 from straybit.report.console.accounts import account_for_trial
-from straybit.report.console.failure import explain_error
+from straybit.report.console.failure import describe_finding, explain_error
 from straybit.report.console.table import row_of
 from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.story import ReportedTest
@@ -47,8 +48,8 @@ class Failure:
 
     def advice(self, processes=PROCESSES):
         history, risks = history_behind(self.error), risks_behind(self.error)
-        lines = explain_history(history, risks, processes=processes, groups=GROUPS)
-        return "\n".join(lines)
+        advice = explain_history(history, risks, processes=processes, groups=GROUPS)
+        return "\n".join(describe_advice(advice))
 
 
 @pytest.fixture
@@ -127,3 +128,9 @@ def test_a_known_store_gets_no_blame_for_an_unknown_one(fail, nodes):
     """It was only the one that the fault has hit."""
     failure = fail("gossip-3", lose_a_write(nodes, "etcd"))
     assert failure.advice(dict.fromkeys(GROUPS["postgres"], POSTGRES)) == ""
+
+
+def test_a_lost_write_of_the_workload_is_no_loss_of_own_data(fail, nodes):
+    """The short answer ranks it by that."""
+    finding = describe_finding(fail(GROUPS["etcd"][0], lose_a_write(nodes, "postgres")).error)
+    assert "lost writes" in finding.workload_risks

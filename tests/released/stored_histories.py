@@ -5,6 +5,7 @@ import json
 import msgspec
 from shapes import lacking
 
+from straybit.causes.kinds import CauseKind
 from straybit.chaos.history.file import read_histories
 from straybit.chaos.history.operations import DataModel
 
@@ -33,7 +34,21 @@ def _with_earlier_names(history):
     for probes, shown in zip(history.probes, members["probes"], strict=True):
         for result, shown_result in zip(probes.results, shown["results"], strict=True):
             shown_result.update(problems=list(result.problems), caller=result.dependent)
+    for name in ("faults", "side_faults"):
+        for period, shown in zip(getattr(history, name), members[name], strict=True):
+            shown["diagnosis"] = _as_diagnosis(period.diagnosis)
+            shown["obstacle"] = _as_diagnosis(period.obstacle)
     return members
+
+
+def _as_diagnosis(cause):
+    """Return a cause as the formats up to 3 had it."""
+    return cause and {
+        "cause": cause.evidence,
+        "remedy": cause.remedy.text,
+        "services": list(cause.services),
+        "has_left_data": cause.kind is CauseKind.DATA_LEFT_BEHIND,
+    }
 
 
 def _as_json(value):

@@ -23,8 +23,11 @@ from programs import STORED, unpack_copy
 from shapes import lacking
 from stored_histories import dropped_from
 
+from straybit.causes.wording import describe_advice
+from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.file import read_histories
+from straybit.targets.compose.evidence.remedies import explain_history
 
 THEN = STORED / "0.10"
 EXIT_CODES = {"pytest-last-failed": 0, "pytest-side-by-side": 1, "pytest-writes": 1}
@@ -71,6 +74,16 @@ def test_the_journal_has_the_remedies(folder, remedy, report_again, tmp_path):
     """The summary that is written again gives the same advice."""
     report_again(folder)
     assert remedy in (tmp_path / "summary.md").read_text()
+
+
+def test_a_history_still_gives_its_advice(unpack):
+    """0.10 stored the cause of a failed reboot as two sentences."""
+    histories = read_histories(unpack("pytest-side-by-side") / "histories.ndjson")
+    (reboot,) = (history for history in histories if history.faults[0].obstacle)
+    advice = explain_history(reboot, [Risk.NO_RECOVERY], processes={}, groups={})
+    cause, remedy = describe_advice(advice)
+    assert cause.startswith("Likely cause: web has no `restart` policy")
+    assert remedy == "To prevent it: give web `restart: unless-stopped` in the compose file."
 
 
 @pytest.mark.parametrize("folder", EXIT_CODES)

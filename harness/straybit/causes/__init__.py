@@ -1,12 +1,13 @@
 """Every cause that straybit can name, with its remedy. This package does no I/O.
 
     kinds       the ordered table of all kinds of cause
-    records     `Cause` and `Remedy`
+    ranking     the order of a run's failures, and of the causes of each
+    records     `Cause`, `Remedy` and `Defect`
     changes     the typed changes to a compose file, and the steps that keep the data
     wording     the lines that a failure shows
 
 The other modules have one function for each cause, which takes facts and returns a `Cause`:
-`starts`, `stops`, `volumes`, `callers`, `writes`, `backups` and `stores`.
+`starts`, `stops`, `volumes`, `updates`, `callers`, `writes`, `backups` and `stores`.
 The code that has the evidence decides which of them applies.
 Nothing reads a sentence back, so any of them can be reworded.
 """

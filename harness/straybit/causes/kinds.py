@@ -17,13 +17,17 @@ class CauseKind(StrEnum):
     LEFTOVER_FILE = "leftover-file"
     JOB_FAILS_AGAIN = "job-fails-again"
     CALLS_OLD_ADDRESS = "calls-old-address"
+    UPDATE_FAILS = "update-fails"
+    MIGRATION_CANNOT_RESUME = "migration-cannot-resume"
     RESTORE_BREAKS_START = "restore-breaks-start"
     RESTORE_LACKS_FILES = "restore-lacks-files"
 
     # An ordinary event loses old data.
     DATA_IN_NO_VOLUME = "data-in-no-volume"
     DATA_LEFT_BEHIND = "data-left-behind"
+    DATA_LOCATION_CHANGED = "data-location-changed"
     WIPED_AT_START = "wiped-at-start"
+    MIGRATION_RESUMES_WRONGLY = "migration-resumes-wrongly"
     FRAGILE_DATASET = "fragile-dataset"
     SIGNAL_NOT_PASSED_ON = "signal-not-passed-on"
     SIGNAL_NOT_HANDLED = "signal-not-handled"

@@ -1,6 +1,9 @@
-"""The records of a cause and of its remedy."""
+"""The records of a cause, of its remedy, and of a defect that has causes."""
 
 from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
 
 import msgspec
 
@@ -47,3 +50,12 @@ class Cause(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 Advice = Cause | str
 """One part of the advice after a failure: a cause, or a line that is only for the full message."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Defect:
+    """A `sentence` about what a system did wrong outside its trials, its `risk`, and `advice`."""
+
+    sentence: str
+    risk: str
+    advice: Sequence[Advice]

@@ -66,6 +66,18 @@ def _describe_left(left: LeftData) -> Iterator[str]:
         )
 
 
+def data_location_changed(service: str, *, old: str, new: str) -> Cause:
+    """Return the cause for a new version that starts with an empty database in another place."""
+    return Cause(
+        kind=CauseKind.DATA_LOCATION_CHANGED,
+        services=(service,),
+        subject=old,
+        evidence=f"the new version looks for its data in {new}, and not in {old}.",
+        has_hit_own_data=True,
+        remedy=Remedy(f"set its location back to {old}, or move the data before the update."),
+    )
+
+
 def wiped_at_start(service: str, statement: str) -> Cause:
     """Return the cause for a service that empties a table of the user at each start."""
     return Cause(

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from itertools import zip_longest
 
 from straybit.causes.kinds import CauseKind
-from straybit.causes.records import Advice, Cause
+from straybit.causes.records import Advice, Cause, Defect
 from straybit.quoting.excerpts import one_line
 
 _WITHOUT_LABEL = frozenset(
@@ -22,20 +22,23 @@ _WITHOUT_LABEL = frozenset(
 """The kinds whose evidence says by itself how certain it is."""
 
 
-def describe_advice(advice: Iterable[Advice]) -> Iterator[str]:
+def describe_advice(advice: Iterable[Advice | Defect]) -> Iterator[str]:
     """Yield the lines of a failure's full message."""
     parts = list(advice)
     for part, following in zip_longest(parts, parts[1:]):
         if isinstance(part, str):
             yield part
-            continue
-        yield describe_cause(part)
-        yield from part.notes
-        if not _shares_remedy(part, following):
-            yield from describe_remedy(part)
+        elif isinstance(part, Defect):
+            yield part.sentence
+            yield from describe_advice(part.advice)
+        else:
+            yield describe_cause(part)
+            yield from part.notes
+            if not _shares_remedy(part, following):
+                yield from describe_remedy(part)
 
 
-def _shares_remedy(cause: Cause, other: Advice | None) -> bool:
+def _shares_remedy(cause: Cause, other: Advice | Defect | None) -> bool:
     """One change may mend several causes, such as two folders without a volume."""
     if not isinstance(other, Cause) or cause.notes or cause.alternatives:
         return False

@@ -8,9 +8,9 @@ from contextlib import AbstractContextManager
 from typing import NamedTuple, Protocol
 
 from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.examiner import Examiner
 from straybit.chaos.history.backup import FolderChange
 from straybit.chaos.history.problems import Problem
-from straybit.chaos.history.records import Diagnosis
 
 
 class Loss(NamedTuple):
@@ -33,7 +33,7 @@ class RestoreWitness(Protocol):
         """
 
 
-class Drill(Protocol):
+class Drill(Examiner, Protocol):
     """The `nodes` of one store, or of the whole application. Methods raise InvalidTrial.
 
     A command that names no service runs in the `leader`.
@@ -86,9 +86,6 @@ class Drill(Protocol):
 
     def check_servers(self) -> list[Problem]:
         """Run the own healthchecks of the stores, as far as they had passed before the backup."""
-
-    def find_obstacle(self) -> Diagnosis | None:
-        """Return what would explain a service that does not work on the restored data."""
 
 
 class Backups:

@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from enum import Enum, auto
 from types import FrameType, TracebackType
 
+from straybit.causes.records import Advice, Defect
+from straybit.causes.wording import describe_advice
 from straybit_faults.flip import FlipIdError
 
 _LABEL = "INVALID: "
@@ -47,15 +49,15 @@ class TrialFailed(_TrialError, AssertionError):
     """An end of the message that must stay last, such as a test to copy."""
     advice = ""
     """The paragraph that `add_advice` has added."""
-    advice_lines: Sequence[str] = ()
-    """The same, of which the causes and remedies have types of their own."""
+    advice_parts: Sequence[Advice | Defect] = ()
+    """The records from which that paragraph was made."""
     outcome_line: str | None = None
     """A line of the message that only names the outcome, which a plainer one may replace."""
 
-    def add_advice(self, advice: str, *more_lines: str) -> None:
+    def add_advice(self, *advice: Advice | Defect) -> None:
         """Add a paragraph to the message."""
-        self.advice_lines = (advice, *more_lines)
-        self.advice = "\n".join(self.advice_lines)
+        self.advice_parts = advice
+        self.advice = "\n".join(describe_advice(advice))
         paragraphs = [str(self).removesuffix(self.appendix).rstrip(), self.advice, self.appendix]
         self.args = ("\n\n".join(filter(None, paragraphs)),)
 

@@ -12,6 +12,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+from straybit.causes.records import Defect
 from straybit.chaos.checkers.own_data import judge_own_data
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.own_data import FileFate
@@ -47,15 +48,6 @@ def name_service_gap(service: str) -> str:
     return f"service:{service}"
 
 
-@dataclass(frozen=True, kw_only=True)
-class Defect:
-    """A `sentence` about what the system did wrong, its `risk`, and lines of `advice`."""
-
-    sentence: str
-    risk: str
-    advice: Sequence[str]
-
-
 class DefectError(TrialFailed):
     """The system has defects that no trial judges. The first is the worst."""
 
@@ -63,14 +55,7 @@ class DefectError(TrialFailed):
         worst, *others = defects
         super().__init__(worst.sentence)
         self.risks = tuple(defect.risk for defect in defects)
-        self.add_advice(*worst.advice, *describe_defects(others))
-
-
-def describe_defects(defects: Iterable[Defect]) -> Iterator[str]:
-    """Yield the lines that add defects to the message of another failure."""
-    for defect in defects:
-        yield defect.sentence
-        yield from defect.advice
+        self.add_advice(*worst.advice, *others)
 
 
 def find_unread(history: TrialHistory) -> Iterator[Gap]:

@@ -6,12 +6,13 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import NamedTuple, Protocol
 
+from straybit.causes.records import Advice, Defect
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.gaps import Defect, Gap
+from straybit.chaos.gaps import Gap
 from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, reported
-from straybit.chaos.history.records import STEADY_PROBE, SentOn, TrialHistory
+from straybit.chaos.history.records import STEADY_PROBE, SentOn, TrialHistory, WriteTrace
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
 from straybit.chaos.workload.recorder import OperationLog, Recorder
@@ -168,8 +169,12 @@ class InstrumentedSystem(System):
         """Return lines of advice about log lines that could be a check, and have no pattern."""
         return ()
 
-    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
-        """Return lines on whether the software documents this harm, and what prevents it."""
+    def trace_writes(self, history: TrialHistory) -> WriteTrace:
+        """Read where the writes of a failed trial are now, before an experiment changes that."""
+        return WriteTrace()
+
+    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
+        """Return the causes of this harm, and remarks on them. This changes nothing."""
         return ()
 
     def find_update(self) -> PendingUpdate:

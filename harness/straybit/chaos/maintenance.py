@@ -9,18 +9,14 @@ from typing import Protocol
 
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.examiner import Examiner
 
 
-class NewContainers(Protocol):
+class NewContainers(Examiner, Protocol):
     """New containers for some nodes, until the end of the test. Methods raise InvalidTrial."""
 
     def prepare(self) -> None:
         """Put the cluster on disks that may be harmed. Raises FlipIdError, too."""
-
-    @property
-    def diagnosis(self) -> Diagnosis | None:
-        """Which data they have not got, if any. Ask after the last start."""
 
 
 class Recreation(NewContainers, Protocol):
@@ -43,7 +39,7 @@ class ImageChange(NewContainers, Protocol):
         """Start a node that has stopped, on that image."""
 
 
-class ApplicationChange(ABC):
+class ApplicationChange(Examiner, ABC):
     """Something that stops `nodes` of a copy, after which the engine or compose starts them.
 
     Methods raise InvalidTrial.
@@ -72,14 +68,6 @@ class ApplicationChange(ABC):
     def explain_doubt(self) -> str:
         """See Fault."""
         return ""
-
-    def diagnose(self) -> Diagnosis | None:
-        """See Fault."""
-        return None
-
-    def find_obstacle(self) -> Diagnosis | None:
-        """See Fault."""
-        return None
 
     def quote_log(self) -> str:
         """See Fault."""
@@ -133,8 +121,8 @@ class Maintenance:
         """Return a line if a node that was just stopped had to be killed."""
         return ""
 
-    def diagnose_stop(self, node: str) -> Diagnosis | None:
-        """Return why the server of a node that was just stopped has not got the signal."""
+    def examine_stop(self, node: str) -> Examiner | None:
+        """Return the examiner that knows how a node has just stopped, if there is one."""
         return None
 
     def quote_log(self, node: str) -> str:

@@ -12,6 +12,8 @@ from typing import Any
 
 import msgspec
 
+from straybit.causes.changes import Change, KeepingStep
+from straybit.causes.kinds import CauseKind
 from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
 from straybit.journal.service_lines import ServiceLine
@@ -376,12 +378,21 @@ class SourceExcerpt(msgspec.Struct, frozen=True, kw_only=True):
     code: tuple[str, ...] = ()
 
 
-class Explanation(msgspec.Struct, frozen=True):
-    """The line of one cause, and those of its remedy, if one is known. `key` identifies it."""
+class Explanation(msgspec.Struct, frozen=True, kw_only=True):
+    """One cause: its line, the lines of its remedy, if one is known, and its fields.
+
+    `key` identifies it. The journals of versions up to 0.10 have only that and the lines.
+    """
 
     key: str
     cause: str
     remedy: str = ""
+    kind: CauseKind = CauseKind.UNRECORDED
+    services: tuple[str, ...] = ()
+    subject: str = ""
+    has_hit_own_data: bool = False
+    changes: tuple[Change, ...] = ()
+    steps: tuple[KeepingStep, ...] = ()
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
@@ -394,12 +405,17 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     risks: tuple[str, ...] = ()
     explanations: tuple[Explanation, ...] = ()
     evidence: str = ""
+    workload_risks: tuple[str, ...] = ()
+    """The risks that have only shown with straybit's writes, and not with the user's own data."""
+    defects: tuple[Finding, ...] = ()
+    """What else the test has shown to be wrong, outside the trial."""
 
     @property
     def brief(self) -> list[str]:
         """The lines of a short message: what happened, and why."""
         causes = (explanation.cause for explanation in self.explanations)
-        return list(filter(None, [self.sentence, self.evidence, *causes]))
+        of_defects = (line for defect in self.defects for line in defect.brief)
+        return list(filter(None, [self.sentence, self.evidence, *causes, *of_defects]))
 
 
 class PytestResult(msgspec.Struct, frozen=True, kw_only=True):

@@ -161,7 +161,9 @@ def _reconsider(error: BaseException, trials: Trials) -> None:
         trials.require_evidence()
         reason = next(line for line in str(error).splitlines() if line != error.outcome_line)
         pytest.xfail(f"an accepted risk: {gate.quote(reason)}")
-    elif failure is not error:
+    trials.investigate(failure)
+    trials.add_advice(failure)
+    if failure is not error:
         raise failure from None
 
 

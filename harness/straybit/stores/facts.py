@@ -7,10 +7,15 @@ and `keepers` for those with data.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
+from straybit.causes.changes import StoreCommand, StoreFlag
+from straybit.causes.records import Remedy
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.history.isolation import Guarantee
+from straybit.quoting.phrases import join_phrases
 
 RECOVERY_BUDGET_S = 30
 
@@ -73,6 +78,31 @@ class FailoverMode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ports: dict[str, tuple[str, ...]] = {}
 
 
+class FlagFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The `arguments` of a server's command that prevent a weakness.
+
+    If adding them would lose data, as `otherwise` says, the running server gets `run_first`.
+    That has taken effect when `query` returns all of `until`.
+    """
+
+    arguments: tuple[str, ...]
+    run_first: str = ""
+    query: str = ""
+    until: tuple[str, ...] = ()
+    otherwise: str = ""
+
+    def describe(self) -> str:
+        """Return the sentences of the remedy."""
+        flag = " ".join(self.arguments)
+        if not self.run_first:
+            return f"start each server with `{flag}`."
+        values = join_phrases([f"`{value}`" for value in self.until])
+        return (
+            f"run `{self.run_first}` on each running server, and wait until `{self.query}` has "
+            f"{values}. Only then start each with `{flag}`, which otherwise {self.otherwise}."
+        )
+
+
 class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A `cause` of a `risk` after one of these `faults`. It may bring the risks `also`.
 
@@ -84,6 +114,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     With `is_in_memory`, even a clean stop loses all data, so every change needs the remedy first.
     With `needs_steps`, merely changing the setting loses data, so `init` names the remedy, too.
     `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
+    If the remedy is a `flag` of the server, give that instead of a sentence.
     """
 
     faults: tuple[str, ...]
@@ -97,7 +128,27 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     needs_steps: bool = False
     when: dict[str, str] = {}
     manual: str = ""
-    remedy: str = ""
+    written_remedy: str = msgspec.field(default="", name="remedy")
+    flag: FlagFacts | None = None
+
+    @property
+    def subject(self) -> str:
+        """What tells it from the store's other weaknesses, whatever their wording."""
+        settings = ", ".join(f"{name}={pattern}" for name, pattern in self.when.items())
+        return settings or f"{self.risk} after {', '.join(self.faults)}"
+
+    @property
+    def remedy(self) -> str:
+        """The sentences of its remedy, or an empty string if none is known."""
+        return self.flag.describe() if self.flag else self.written_remedy
+
+    def remedy_for(self, services: Sequence[str]) -> Remedy | None:
+        """Return the remedy for the servers in these services, if one is known."""
+        if (flag := self.flag) is None:
+            return Remedy(self.remedy) if self.remedy else None
+        changes = tuple(StoreFlag(service, flag.arguments) for service in services)
+        steps = (StoreCommand(one, flag.run_first, flag.query, flag.until) for one in services)
+        return Remedy(self.remedy, changes, tuple(steps) if flag.run_first else ())
 
 
 class FullCopyFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -54,7 +54,7 @@ def test_data_outside_volumes_is_lost_only_in_the_copy(up, start, compose_file):
     with pytest.raises(TrialFailed, match="missing on a"):
         trial.play()
     diagnosis = trial.history.faults[0].diagnosis
-    assert diagnosis.cause == "a keeps its data in /srv, which is in no volume."
+    assert diagnosis.evidence == "a keeps its data in /srv, which is in no volume."
     assert "price" not in cluster.exec("a", "ls /srv")
 
 

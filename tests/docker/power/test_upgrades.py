@@ -73,7 +73,7 @@ def test_an_anonymous_volume_is_kept_only_if_the_new_image_declares_it(start, co
     trial = cluster.trial(RollingRestart("a", image=image("without-volume")))
     with pytest.raises(TrialFailed, match="missing on a"):
         trial.play()
-    assert "/data, in an anonymous volume" in trial.history.faults[0].diagnosis.cause
+    assert "/data, in an anonymous volume" in trial.history.faults[0].diagnosis.evidence
 
 
 @pytest.mark.parametrize("policy", ["no", "always"])

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from types import SimpleNamespace
 
+from straybit.causes.records import Advice
 from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.record import judge_history
@@ -40,6 +41,7 @@ def replay(context: Context, histories: Sequence[TrialHistory]) -> str:
         _run_test(trials, context, histories)
     except TrialFailed as failure:
         status, error = FAILED, trials.first_unaccepted(failure)
+        trials.add_advice(error)
     except InvalidTrial as invalid:
         status, error = ERROR, invalid
     return print_test(_report(trials), status, error, verbosity=context.verbosity)
@@ -81,7 +83,7 @@ class _RecordedSystem(InstrumentedSystem):
     def __init__(self, context: Context) -> None:
         self._context = context
 
-    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
+    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
         context = self._context
         return explain_history(
             history,

@@ -2,8 +2,10 @@
 
 from msgspec.structs import replace
 
+from straybit.causes.changes import RestartPolicy
+from straybit.causes.kinds import CauseKind
+from straybit.causes.starts import no_restart_policy
 from straybit.chaos.errors import TrialFailed
-from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.journal.attempts import AttemptSummary
 from straybit.journal.records import Explanation, Finding, PytestResult, SuiteTest
 from straybit.journal.unsaved import UnsavedData, UnsavedPath
@@ -12,8 +14,10 @@ from straybit.report.console.failure import describe_finding
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.suite.answer import find_answer
 
-UNSAVED = Explanation("unsaved", "Likely cause: it saves nothing.", "To prevent it: save.")
-NO_POLICY = Explanation("policy", "Likely cause: web has no policy.")
+UNSAVED = Explanation(
+    key="unsaved", cause="Likely cause: it saves nothing.", remedy="To prevent it: save."
+)
+NO_POLICY = Explanation(key="policy", cause="Likely cause: web has no policy.")
 
 
 def ran(name, status, phrase, finding=None, *, message="", kind="Kill", **cells):
@@ -101,22 +105,15 @@ def test_only_the_first_gaps_are_in_the_short_answer():
     assert lines_of(tests, gaps, is_complete=True)[-1] == "  gap 17"
 
 
-def test_a_finding_takes_its_causes_from_their_types():
-    """A line of a user's log that only looks like one is none."""
-    failure = TrialFailed("3 writes are missing")
-    failure.add_advice(
-        "Likely cause: quoted from a log",
-        CauseLine("it has no volume.", " in web"),
-        RemedyLine("add this:"),
-        AsideLine("    volumes: [data]"),
-    )
-    assert describe_finding(failure).explanations == (
-        Explanation(
-            "it has no volume.",
-            "Likely cause in web: it has no volume.",
-            "To prevent it: add this:\n    volumes: [data]",
-        ),
-    )
+def test_a_finding_has_the_fields_of_its_causes():
+    """A line of a user's log that only looks like a cause is none."""
+    failure = TrialFailed("web did not work again")
+    failure.add_advice("Likely cause: quoted from a log", no_restart_policy(["web"]))
+    (cause,) = describe_finding(failure).explanations
+    assert (cause.kind, cause.services) == (CauseKind.NO_RESTART_POLICY, ("web",))
+    assert cause.changes == (RestartPolicy("web"),)
+    assert cause.cause.startswith("Likely cause: web has no `restart` policy")
+    assert cause.remedy.startswith("To prevent it: give web `restart: unless-stopped`")
 
 
 def test_a_restore_does_not_claim_that_nothing_was_lost():

@@ -1,5 +1,6 @@
 """The terminal, the summary, JUnit and the page say the same about what was compared and found."""
 
+import json
 import xml.etree.ElementTree as ET
 
 import pytest
@@ -133,3 +134,16 @@ def test_a_name_stays_on_its_line(character, escape):
 def test_a_line_of_a_list_is_no_heading():
     """A remedy may have a line of comment."""
     assert plain("# all is well") == r"\# all is well"
+
+
+def test_a_lost_table_is_a_loss_of_own_data(tmp_path):
+    """The journal keeps the cause's fields, and the typed remedy."""
+    finding = describe_finding(failure_of(with_table(missing=3, discarded_with=Place.LAYER)))
+    assert (finding.risks, finding.workload_risks) == (("lost old data",), ())
+    report(tmp_path, outage_history(), result=PytestResult(status="failed", finding=finding))
+    (test,) = json.loads((tmp_path / "result.json").read_text())["tests"]
+    (cause,) = test["results"][0]["finding"]["explanations"]
+    assert (cause["kind"], cause["subject"]) == ("data-in-no-volume", "/data")
+    assert cause["has_hit_own_data"]
+    assert [(one["type"], one["point"]) for one in cause["changes"]] == [("volume", "/data")]
+    assert cause["steps"] == [{"type": "carry", "service": "web", "path": "/data"}]

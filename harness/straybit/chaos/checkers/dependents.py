@@ -78,7 +78,7 @@ def find_stranded(history: TrialHistory) -> ProbeResult | None:
 
 def has_store_returned(history: TrialHistory) -> bool:
     """Return False if the faults have only hit dependents, or a store is back without its data."""
-    if any(period.diagnosis and period.diagnosis.has_left_data for period in history.periods):
+    if any(period.emptied_services for period in history.periods):
         return False
     hit = {short_name(name) for period in history.periods for name in period.services}
     return not (hit and hit.issubset(history.dependents))

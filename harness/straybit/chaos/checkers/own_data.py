@@ -85,8 +85,7 @@ def was_restored(check: OwnDataCheck, history: TrialHistory) -> bool:
 
 def was_left_behind(check: OwnDataCheck, history: TrialHistory) -> bool:
     """Return whether its store has started without its data. The application then sets it up."""
-    diagnoses = (period.diagnosis for period in history.periods if period.diagnosis)
-    emptied = {service for one in diagnoses if one.has_left_data for service in one.services}
+    emptied = {service for period in history.periods for service in period.emptied_services}
     layouts = (one for one in history.workloads if one.name == check.store)
     return any(service_of_node(node) in emptied for one in layouts for node in nodes_of(one))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from straybit.chaos.checkers.availability import time_to_available
+from straybit.chaos.checkers.data.own import OwnDataFindings
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.dependents import find_stranded
 from straybit.chaos.checkers.findings import TrialFindings
@@ -20,11 +21,22 @@ def find_risks(findings: TrialFindings, limit_s: float | None = None) -> list[Ri
     return [risk for risk in Risk if risk in found]
 
 
+def find_workload_risks(findings: TrialFindings) -> list[Risk]:
+    """Return the kinds of harm to data that neither the user's own data nor a `state` has shown."""
+    of_users = {*OwnDataFindings(findings.history).find_risks(), *_to_state(findings)}
+    of_workloads = {risk for data in findings.data for risk in data.find_risks()} - of_users
+    return [risk for risk in Risk if risk in of_workloads]
+
+
+def _to_state(findings: TrialFindings) -> Iterator[Risk]:
+    for damage in findings.spread.all_damage:
+        yield Risk.LOST_OLD_DATA if damage.is_missing else Risk.WRONG_DATA
+
+
 def _to_data(findings: TrialFindings) -> Iterator[Risk]:
     for data in findings.data:
         yield from data.find_risks()
-    for damage in findings.spread.all_damage:
-        yield Risk.LOST_OLD_DATA if damage.is_missing else Risk.WRONG_DATA
+    yield from _to_state(findings)
     clients = findings.clients
     has_wrong_answer = clients.misled or clients.stored or clients.after_aftershock
     # A workload's checker has already named the kind of its own losses.

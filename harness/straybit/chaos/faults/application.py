@@ -7,7 +7,6 @@ import msgspec
 from straybit.backends.signals import is_stopping
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.power_loss import PowerCut
-from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import ApplicationChange, Machine
 from straybit.chaos.site import Site
 from straybit.chaos.workload.workload_set import WorkloadSet
@@ -87,6 +86,7 @@ class ApplicationOutage(Fault):
         self.is_outage = bool(change.nodes)  # an update may only change a job
         self.migrates = change.migrates
         self.is_race = is_race
+        self.examiners = (change,)
         self._change = change
         self._receipts: list[str] = []
         self._is_down = False
@@ -126,14 +126,6 @@ class ApplicationOutage(Fault):
     def explain_doubt(self) -> str:
         """See Fault."""
         return self._change.explain_doubt()
-
-    def diagnose(self) -> Diagnosis | None:
-        """See Fault."""
-        return self._change.diagnose()
-
-    def find_obstacle(self) -> Diagnosis | None:
-        """See Fault."""
-        return self._change.find_obstacle()
 
     def quote_log(self) -> str:
         """See Fault."""

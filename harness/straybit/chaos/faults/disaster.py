@@ -10,7 +10,7 @@ from straybit.chaos.durations import format_duration
 from straybit.chaos.faults.backup_run import Interruption
 from straybit.chaos.faults.disaster_course import DisasterCourse
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.history.records import Diagnosis, TrialHistory
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
 from straybit.chaos.workload.connections.store import DataWatch
@@ -100,6 +100,7 @@ class _Lost(Fault):
         self.is_race = course.drill.is_whole
         self.description = "the loss of all data" + ("" if self.is_race else f" of {nodes[0]}")
         self.services = nodes
+        self.examiners = (course.drill,)
         self._course = course
 
     def apply(self) -> None:
@@ -117,6 +118,3 @@ class _Lost(Fault):
 
     def describe_effect(self) -> str:
         return ", ".join(self.receipts())
-
-    def find_obstacle(self) -> Diagnosis | None:
-        return self._course.drill.find_obstacle()

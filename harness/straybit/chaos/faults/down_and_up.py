@@ -9,7 +9,6 @@ import msgspec
 from straybit.chaos.faults.application import ApplicationOutage
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.host_faults import CleanStop, Restart
-from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import Recreation
 from straybit.chaos.site import Site
 from straybit_faults.flip import FlipIdError
@@ -52,6 +51,7 @@ class _Replaced(CleanStop):
     def __init__(self, recreation: Recreation, node: str, site: Site) -> None:
         super().__init__(Restart(node), site)
         self.name = repr(DownAndUp(node))
+        self.examiners = (recreation,)
         self._recreation = recreation
 
     def prepare(self) -> None:
@@ -73,6 +73,3 @@ class _Replaced(CleanStop):
     def quote_log(self) -> str:
         is_broken = self._site.probe_node(self._node)
         return self._site.maintenance.quote_log(self._node) if is_broken else ""
-
-    def diagnose(self) -> Diagnosis | None:
-        return self._recreation.diagnosis or super().diagnose()

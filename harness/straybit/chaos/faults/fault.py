@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 
 from straybit.chaos.disks import FileDamage
-from straybit.chaos.history.records import Diagnosis, FaultPeriod, ProbeResult, TrialHistory
+from straybit.chaos.examiner import Examiner
+from straybit.chaos.history.records import FaultPeriod, ProbeResult, TrialHistory
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.workload.connections.store import DataWatch
 from straybit.chaos.workload.workload_set import WorkloadSet
@@ -75,6 +76,8 @@ class Fault(ABC):
     """The file that it damages. A trial leads the node to that damage."""
     own_probe: HealthProbe | None = None
     """Comes first in each round of the recovery, for what only this fault can know or do."""
+    examiners: Sequence[Examiner] = ()
+    """Whom a trial asks for the causes of any harm. The first answer counts."""
     uncounted_s: float = 0.0
     """How much of its `revert` was a test of its own, and no part of the recovery."""
     first_symptom: ProbeResult | None = None
@@ -155,14 +158,6 @@ class Fault(ABC):
     def explain_doubt(self) -> str:
         """Return why the absence of harm would prove nothing, in spite of the receipt."""
         return ""
-
-    def diagnose(self) -> Diagnosis | None:
-        """Return what it has shown to be wrong with the set-up, which would explain any harm."""
-        return None
-
-    def find_obstacle(self) -> Diagnosis | None:
-        """Return what would explain a service that does not work again."""
-        return None
 
     def explain_miss(self) -> str:
         """Return why there is no receipt."""

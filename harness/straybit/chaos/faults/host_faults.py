@@ -21,7 +21,7 @@ from straybit.chaos.faults.bit_rot import BitRot
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.no_space import NoSpace
 from straybit.chaos.history.problems import Problem, ProblemKind
-from straybit.chaos.history.records import Diagnosis, ProbeResult
+from straybit.chaos.history.records import ProbeResult
 from straybit.chaos.site import Site
 
 
@@ -262,7 +262,6 @@ class CleanStop(_Outage):
 
     comes_last = True
     _how_killed = ""
-    _why_killed: Diagnosis | None = None
 
     def can_begin_with(self, other: Fault) -> bool:
         """A clean stop takes as long as each node likes."""
@@ -275,12 +274,9 @@ class CleanStop(_Outage):
     def _note_effect(self) -> None:
         self._changes.append(f"{self._node} has stopped")
         self._how_killed = self._site.maintenance.describe_stop(self._node)
-        self._why_killed = self._site.maintenance.diagnose_stop(self._node)
+        if examiner := self._site.maintenance.examine_stop(self._node):
+            self.examiners = (*self.examiners, examiner)
 
     def describe_effect(self) -> str:
         """See Fault."""
         return self._how_killed
-
-    def diagnose(self) -> Diagnosis | None:
-        """See Fault."""
-        return self._why_killed

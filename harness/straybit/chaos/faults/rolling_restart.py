@@ -8,7 +8,6 @@ import msgspec
 
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.host_faults import CleanStop, Restart
-from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.site import Site
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.connections.leader import ask_for_leaders
@@ -73,6 +72,7 @@ class _Turn(CleanStop):
         self.name = repr(roll.value)
         self.services = tuple(roll.nodes)
         self.needs_preparation = self.migrates = roll.upgrade is not None
+        self.examiners = () if roll.upgrade is None else (roll.upgrade,)
         self._roll = roll
 
     def prepare(self) -> None:
@@ -107,10 +107,6 @@ class _Turn(CleanStop):
 
     def quote_log(self) -> str:
         return self._site.maintenance.quote_log(self._node)
-
-    def diagnose(self) -> Diagnosis | None:
-        upgrade = self._roll.upgrade
-        return (upgrade.diagnosis if upgrade else None) or super().diagnose()
 
     def explain_doubt(self) -> str:
         roll = self._roll

@@ -13,6 +13,7 @@ from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import SCHEMA, TrialHistory
 from straybit.journal.file import encode_json
 from straybit.old_files import histories as format_1
+from straybit.old_files.diagnoses import upgrade_diagnoses
 from straybit.old_files.history_lines import upgrade_line
 from straybit.quoting import gate
 
@@ -28,6 +29,7 @@ _VERSION = msgspec.json.Decoder(_Version)
 _DECODERS: dict[int, msgspec.json.Decoder[Any]] = {
     1: msgspec.json.Decoder(format_1.TrialHistory),
     2: msgspec.json.Decoder(TrialHistory),
+    3: msgspec.json.Decoder(TrialHistory),
     SCHEMA: msgspec.json.Decoder(TrialHistory),
 }
 
@@ -62,7 +64,13 @@ def read_histories(path: str | Path) -> Iterator[TrialHistory]:
                 schema = _VERSION.decode(line).schema
                 if schema not in _DECODERS:
                     raise ValueError(f"{path} has histories of format {schema}; upgrade straybit")
-                history = _DECODERS[schema].decode(line if schema == SCHEMA else upgrade_line(line))
+                history = _DECODERS[schema].decode(_upgrade(line, schema))
                 yield msgspec.structs.replace(format_1.upgraded(history), schema=SCHEMA)
             except msgspec.DecodeError as error:
                 raise ValueError(f"line {number} of {path} is not a history: {error}") from None
+
+
+def _upgrade(line: bytes, schema: int) -> bytes:
+    if schema in (1, 2):
+        line = upgrade_line(line)
+    return line if schema == SCHEMA else upgrade_diagnoses(line)

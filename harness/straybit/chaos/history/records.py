@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import msgspec
 
+from straybit.causes.kinds import CauseKind
+from straybit.causes.records import Advice, Cause
 from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.history.full_copy import FullCopy
 from straybit.chaos.history.hindrances import Hindrance
@@ -27,7 +29,7 @@ from straybit.lost_time import LostTime
 from straybit.target import Answer, Exit, Notice, Step
 from straybit_faults.receipt import Receipt
 
-SCHEMA = 3
+SCHEMA = 4
 """The version of stored histories."""
 TESTS_OWN_PROBE = "straybit_steady"
 """The name of the probe with which a test replaces those of the system."""
@@ -39,19 +41,6 @@ WRITE_PROBE = "write"
 """The name of the probe that checks whether each kind of operation works again."""
 AUDIT_PROBE = "read"
 """The name of the probe that reads all writes of the workload."""
-
-
-class Diagnosis(msgspec.Struct, frozen=True):
-    """A flaw in the set-up that a fault has shown, and what corrects it.
-
-    It is about `services`, or else about all that the fault has hit.
-    """
-
-    cause: str
-    remedy: str
-    services: tuple[str, ...] = ()
-    has_left_data: bool = False
-    """Whether their new containers have started without the data."""
 
 
 class FaultPeriod(msgspec.Struct, kw_only=True):
@@ -82,9 +71,16 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     """What it has done to a disk."""
     doubt: str = ""
     """Why the absence of harm would prove nothing."""
-    diagnosis: Diagnosis | None = None
-    obstacle: Diagnosis | None = None
+    diagnosis: Cause | None = None
+    """What it has shown to be wrong with the set-up, which would explain any harm."""
+    obstacle: Cause | None = None
     """What has kept a service from working again. Unlike the `diagnosis`, it explains no loss."""
+
+    @property
+    def emptied_services(self) -> tuple[str, ...]:
+        """The services whose new containers have started without their data."""
+        cause = self.diagnosis
+        return cause.services if cause and cause.kind is CauseKind.DATA_LEFT_BEHIND else ()
 
 
 class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -304,6 +300,15 @@ class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
     """Whether a stall alone can change its state, for example by an election."""
 
 
+class WriteTrace(msgspec.Struct, frozen=True, kw_only=True):
+    """What the application still showed about its writes, after a trial had failed."""
+
+    advice: dict[str, tuple[Advice, ...]] = {}
+    """Where the writes were lost, for each store that stands for the application."""
+    repeated_error: str = ""
+    """A line about an error that the application kept logging."""
+
+
 class TrialHistory(msgspec.Struct, kw_only=True):
     """The history of one trial, or of one `expect_recovery`."""
 
@@ -421,6 +426,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     doubts: list[Doubt] = []
     suggested_checks: tuple[str, ...] = ()
     """Lines of advice about what the nodes logged, and no pattern matched."""
+    write_trace: WriteTrace = WriteTrace()
     sticky: bool | None = None
     """Whether damage had stayed before the caller repaired the system."""
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 
+from straybit.causes.records import Advice
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.risks import find_risks
@@ -66,10 +67,14 @@ def is_accepted(failure: TrialFailed, accepted: Collection[Risk]) -> bool:
     return bool(risks) and all(risk in accepted for risk in risks)
 
 
-def advise(failure: TrialFailed, system: System, accepted: Collection[Risk]) -> Iterator[str]:
-    """Yield lines on how to prevent the harm behind a failure, and how to accept it."""
-    risks = risks_behind(failure)
-    if not (new := [risk for risk in risks if risk not in accepted]):
+def unaccepted_risks(failure: TrialFailed, accepted: Collection[Risk]) -> list[Risk]:
+    """Return the kinds of harm behind a failure that its test does not accept."""
+    return [risk for risk in risks_behind(failure) if risk not in accepted]
+
+
+def advise(failure: TrialFailed, system: System, accepted: Collection[Risk]) -> Iterator[Advice]:
+    """Yield the causes of the harm behind a failure, and lines on how to accept it."""
+    if not (new := unaccepted_risks(failure, accepted)):
         return
     if accepted:
         yield f"This is worse than what the test accepts: {', '.join(new)}."

@@ -11,12 +11,13 @@ from functools import partial
 from typing import Any, Self, TypeVar
 from weakref import WeakSet
 
+from straybit.causes.records import Advice, Defect
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError, UnsupportedError
-from straybit.chaos.gaps import Defect, Gap
+from straybit.chaos.gaps import Gap
 from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, reported, sentences
-from straybit.chaos.history.records import STEADY_PROBE, TrialHistory
+from straybit.chaos.history.records import STEADY_PROBE, TrialHistory, WriteTrace
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
 from straybit.chaos.trial.forwarding import require_forwarded
@@ -242,7 +243,11 @@ class Guard(InstrumentedSystem):
         """See InstrumentedSystem."""
         return self._instruments.suggest_checks(history)
 
-    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
+    def trace_writes(self, history: TrialHistory) -> WriteTrace:
+        """See InstrumentedSystem."""
+        return self._instruments.trace_writes(history)
+
+    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
         """See InstrumentedSystem."""
         return self._instruments.explain_risks(history, risks)
 

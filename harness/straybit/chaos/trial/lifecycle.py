@@ -2,6 +2,7 @@
 
 The usual way is NEW, FAULTY, REVERTED, RECOVERING, JUDGED. A scenario may skip states,
 and `trial.watch` after the block goes from JUDGED back to RECOVERING.
+A trial that has failed its test may end with EXPERIMENTING, which leaves its verdict as it is.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ class TrialState(Enum):
     REVERTED = auto()
     RECOVERING = auto()
     JUDGED = auto()
+    EXPERIMENTING = auto()
     ABANDONED = auto()
 
 
@@ -27,22 +29,30 @@ class TrialEvent(Enum):
     REVERT = auto()
     RECOVER = auto()
     JUDGE = auto()
+    EXPERIMENT = auto()
     RELEASE = auto()
 
 
-NEW, FAULTY, REVERTED, RECOVERING, JUDGED, ABANDONED = TrialState
-BEGIN, REVERT, RECOVER, JUDGE, RELEASE = TrialEvent
+NEW, FAULTY, REVERTED, RECOVERING, JUDGED, EXPERIMENTING, ABANDONED = TrialState
+BEGIN, REVERT, RECOVER, JUDGE, EXPERIMENT, RELEASE = TrialEvent
 
 TRANSITIONS = {
     NEW: {BEGIN: FAULTY, REVERT: NEW},
     FAULTY: {REVERT: REVERTED, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: ABANDONED},
     REVERTED: {REVERT: REVERTED, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: ABANDONED},
     RECOVERING: {REVERT: RECOVERING, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: ABANDONED},
-    JUDGED: {REVERT: JUDGED, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: JUDGED},
+    JUDGED: {
+        REVERT: JUDGED,
+        RECOVER: RECOVERING,
+        JUDGE: JUDGED,
+        EXPERIMENT: EXPERIMENTING,
+        RELEASE: JUDGED,
+    },
+    EXPERIMENTING: {RELEASE: JUDGED},
     ABANDONED: {REVERT: ABANDONED, RECOVER: ABANDONED, JUDGE: JUDGED},
 }
 
-RUNNING = frozenset({FAULTY, REVERTED, RECOVERING})
+RUNNING = frozenset({FAULTY, REVERTED, RECOVERING, EXPERIMENTING})
 """The states in which a trial uses its system."""
 
 

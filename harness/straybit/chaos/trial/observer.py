@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections import deque
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from functools import partial
@@ -25,6 +25,7 @@ from straybit.chaos.checkers.load import load_for_waits
 from straybit.chaos.checkers.objects import all_answers
 from straybit.chaos.checkers.uploads import unjudged_uploads
 from straybit.chaos.checkers.validity import host_problems
+from straybit.chaos.examiner import Examiner
 from straybit.chaos.faults.fault import Fault, FaultLog
 from straybit.chaos.history.operations import Origin, TrialStage
 from straybit.chaos.history.records import (
@@ -36,6 +37,7 @@ from straybit.chaos.history.records import (
 )
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.deadline import Deadline, load_of
+from straybit.chaos.trial.diagnosis import examine
 from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import WorkloadStart
@@ -166,6 +168,10 @@ class Observer:
     def has_applied(self, fault: Fault) -> bool:
         """Return whether one of the trial's own faults has begun."""
         return fault in self._periods
+
+    def examiners_of_last_fault(self) -> Sequence[Examiner]:
+        """Return the examiners of the trial's own fault that has begun last."""
+        return next((fault.examiners for fault in reversed(self._periods)), ())
 
     def probes_of_faults(self) -> list[HealthProbe]:
         """Return the probes of the trial's own faults that have begun."""
@@ -432,7 +438,7 @@ class Observer:
         self.fetch_all()
         for fault, period in self._periods.items():
             period.effect, period.doubt = fault.describe_effect(), fault.explain_doubt()
-            period.diagnosis, period.obstacle = fault.diagnose(), fault.find_obstacle()
+            examine(period, fault.examiners)
         is_broken = any(probes.problems for probes in history.probes[-1:])
         if history.exits or history.halt or is_broken or find_any_failed_dependent(history):
             self.fetch_last_output()

@@ -1,4 +1,7 @@
-"""The phases of a trial: check the system, apply the faults, observe, revert, recover and judge."""
+"""The phases of a trial: check the system, apply the faults, observe, revert, recover and judge.
+
+After a failure, a last phase looks for its cause by experiments.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,7 @@ from straybit.chaos.trial import lifecycle
 from straybit.chaos.trial.aftershock import run_aftershock
 from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.trial.deadline import load_of
+from straybit.chaos.trial.diagnosis import run_experiments
 from straybit.chaos.trial.failures import with_context
 from straybit.chaos.trial.fault_driver import FaultDriver
 from straybit.chaos.trial.late_harm import LateHarmWatch
@@ -469,6 +473,20 @@ class Phases:
         self._cleanup.close()
         self._late_harm.watch(self._observer)
         return self.record
+
+    def experiment(self) -> None:
+        """Try why a service has not worked again, and add any cause to the history.
+
+        That may repair the system, so it must come after the test's last expectation.
+        Nothing happens if the test has gone on to other faults, since those may be to blame.
+        """
+        if not (self._is_judged and self._is_undisturbed()):
+            return
+        if examiners := self._observer.examiners_of_last_fault():
+            with self._cleanup:
+                self._move(TrialEvent.EXPERIMENT)
+                self._reserve()
+                run_experiments(self.history, examiners)
 
     def explore(
         self, hold: Callable[[], None], *, is_decided: Callable[[], bool], grace_s: float

@@ -9,15 +9,16 @@ from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
 from typing import Any
 
+from straybit.causes.records import Advice, Defect
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.faults.flips import AT_WRITE, require_flips
 from straybit.chaos.faults.plan import BoundStep
-from straybit.chaos.gaps import DefectError, describe_defects, find_unread, require_no_gaps
+from straybit.chaos.gaps import DefectError, find_unread, require_no_gaps
 from straybit.chaos.history.records import CommandPeriod, TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
-from straybit.chaos.trial.acceptance import advise, is_accepted
+from straybit.chaos.trial.acceptance import advise, history_behind, is_accepted, unaccepted_risks
 from straybit.chaos.trial.budgets import replay_options
 from straybit.chaos.trial.lifecycle import RUNNING
 from straybit.chaos.trial.repair import Repair
@@ -172,22 +173,35 @@ class Trials(SharedState):
         return self.unnamed is not None and not self.system.is_own
 
     def first_unaccepted(self, failure: TrialFailed) -> TrialFailed | None:
-        """Return the failure that has ended a test, or an earlier one, with advice in its message.
+        """Return the failure that has ended a test, or an earlier one. None if all are accepted."""
+        candidates = (failure, *(self.unnamed or {}).values())
+        return next((one for one in candidates if not is_accepted(one, self.accepted)), None)
 
-        Return None if the test accepts all of them.
-        """
-        for candidate in (failure, *(self.unnamed or {}).values()):
-            if is_accepted(candidate, self.accepted):
-                continue
-            needs_advice = self.gives_advice or self.accepted
-            lines = list(advise(candidate, self.system, self.accepted)) if needs_advice else []
-            if isinstance(self.system, InstrumentedSystem):
-                lines += describe_defects(self.system.find_defects())
-                lines[:0] = filter(None, [self.system.describe_pending_update()])
-            if lines:
-                candidate.add_advice(*lines)
-            return candidate
-        return None
+    @property
+    def _explains_harm(self) -> bool:
+        return self.gives_advice or bool(self.accepted)
+
+    def investigate(self, failure: TrialFailed) -> None:
+        """Add evidence on the causes of a test's failure to its history. This may repair a copy."""
+        risks = unaccepted_risks(failure, self.accepted) if self._explains_harm else []
+        if not risks or not isinstance(self.system, InstrumentedSystem):
+            return
+        history = history_behind(failure)
+        history.write_trace = self.system.trace_writes(history)
+        for trial in self.made:
+            if trial.history is history and Risk.NO_RECOVERY in risks:
+                trial.experiment()
+
+    def add_advice(self, failure: TrialFailed) -> None:
+        """Add the causes of a failure, and the defects of the system, to its message."""
+        advice: list[Advice | Defect] = []
+        if self._explains_harm:
+            advice += advise(failure, self.system, self.accepted)
+        if isinstance(self.system, InstrumentedSystem):
+            advice += self.system.find_defects()
+            advice[:0] = filter(None, [self.system.describe_pending_update()])
+        if advice:
+            failure.add_advice(*advice)
 
     @property
     def recoveries(self) -> tuple[Recovery, ...]:

@@ -6,10 +6,12 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from straybit.causes.records import Advice, Cause, Defect
+from straybit.causes.wording import describe_cause, describe_remedy
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.risks import find_workload_risks
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError, TrialFailed
 from straybit.chaos.gaps import DefectError
-from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
 from straybit.chaos.trial.acceptance import history_behind, risks_behind
 from straybit.journal.records import Explanation, Finding
 from straybit.report.console.harm import summarize_harm
@@ -31,25 +33,46 @@ def explain_error(error: BaseException) -> str:
 
 def describe_finding(failure: TrialFailed) -> Finding:
     """Return what the short answer of a run says about a failure."""
-    risks = failure.risks if isinstance(failure, DefectError) else risks_behind(failure)
     sentence, *details = explain_error(failure).split("\n")
-    return Finding(
+    defects = (part for part in failure.advice_parts if isinstance(part, Defect))
+    finding = Finding(
         sentence=sentence,
-        evidence=details[0] if risks_behind(failure) else "",
+        explanations=_record_causes(failure.advice_parts),
+        defects=tuple(map(_describe_defect, defects)),
+    )
+    if isinstance(failure, DefectError):
+        return replace(finding, risks=tuple(map(str, failure.risks)))
+    if not (risks := risks_behind(failure)):
+        return finding
+    workload_risks = find_workload_risks(TrialFindings(history_behind(failure)))
+    return replace(
+        finding,
+        evidence=details[0],
         risks=tuple(map(str, risks)),
-        explanations=_find_explanations(failure.advice_lines),
+        workload_risks=tuple(map(str, workload_risks)),
     )
 
 
-def _find_explanations(lines: Iterable[str]) -> tuple[Explanation, ...]:
-    """Return each cause among some lines of advice. Neighbouring causes may share a remedy."""
-    explanations: list[Explanation] = []
-    for line in lines:
-        if isinstance(line, CauseLine):
-            explanations.append(Explanation(line.text, str(line)))
-        elif isinstance(line, RemedyLine) and explanations and not explanations[-1].remedy:
-            explanations[-1] = replace(explanations[-1], remedy=str(line))
-        elif isinstance(line, AsideLine) and explanations:
-            remedy = f"{explanations[-1].remedy}\n{line}".lstrip("\n")
-            explanations[-1] = replace(explanations[-1], remedy=remedy)
-    return tuple(explanations)
+def _describe_defect(defect: Defect) -> Finding:
+    explanations = _record_causes(defect.advice)
+    return Finding(sentence=defect.sentence, risks=(str(defect.risk),), explanations=explanations)
+
+
+def _record_causes(advice: Iterable[Advice | Defect]) -> tuple[Explanation, ...]:
+    return tuple(record_cause(part) for part in advice if isinstance(part, Cause))
+
+
+def record_cause(cause: Cause) -> Explanation:
+    """Return a cause as the journal keeps it: with its fields, and in today's words."""
+    remedy = cause.remedy
+    return Explanation(
+        key=cause.key,
+        cause=describe_cause(cause),
+        remedy="\n".join(describe_remedy(cause)),
+        kind=cause.kind,
+        services=cause.services,
+        subject=cause.subject,
+        has_hit_own_data=cause.has_hit_own_data,
+        changes=remedy.changes if remedy else (),
+        steps=remedy.steps if remedy else (),
+    )

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import zip_longest
 from typing import NamedTuple
 
-from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.gaps import NO_START
+from straybit.causes.ranking import Rank, rank_causes, rank_finding
 from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import Explanation, Finding, SuiteTest
@@ -29,20 +29,6 @@ MAX_PROBLEMS = 6
 MAX_GAPS = 6
 MAX_NAMED_TESTS = 3
 
-_WORST_FIRST = (
-    NO_START,
-    Risk.LOST_OLD_DATA,
-    Risk.WRONG_DATA,
-    Risk.SPREAD,
-    Risk.NO_RECOVERY,
-    Risk.LOST_WRITES,
-    Risk.CRASH,
-    Risk.NO_FAILOVER,
-    Risk.LATE_RECOVERY,
-)
-_RARE_FAULTS = frozenset({"BitRot", "BitFlip"})
-"""Every machine reboots, and every service is updated. Few ever have a damaged byte."""
-
 
 @dataclass
 class Problem:
@@ -55,7 +41,10 @@ class Problem:
     @property
     def details(self) -> list[str]:
         """The lines below its sentence."""
-        texts = (text for one in self.explanations for text in (one.cause, one.remedy))
+        texts = []
+        for one, following in zip_longest(self.explanations, self.explanations[1:]):
+            shares_remedy = following is not None and following.remedy == one.remedy
+            texts += [one.cause] if shares_remedy else [one.cause, one.remedy]
         lines = [line for text in texts for line in text.split("\n") if line]
         names = self.tests[:MAX_NAMED_TESTS]
         if more := len(self.tests) - len(names):
@@ -134,27 +123,36 @@ def _finding_of(test: SuiteTest) -> Finding:
     return next(filter(None, findings), Finding(sentence=test.reason))
 
 
-def _rank(test: SuiteTest) -> tuple[bool, int, int]:
-    """Among equals, the test with the fewest causes has the clearest sentence."""
-    finding = _finding_of(test)
-    is_rare = test.summary is not None and not _RARE_FAULTS.isdisjoint(test.summary.faults)
-    ranks = (rank for rank, risk in enumerate(_WORST_FIRST) if risk in finding.risks)
-    return is_rare, min(ranks, default=len(_WORST_FIRST)), len(finding.explanations)
+class _Failure(NamedTuple):
+    """A `finding` of the test with this name."""
+
+    rank: Rank
+    test: str
+    finding: Finding
+
+
+def _list_failures(failed: Sequence[SuiteTest]) -> Iterator[_Failure]:
+    """A defect has a place of its own, since it has nothing to do with the test's faults."""
+    for test in failed:
+        finding = _finding_of(test)
+        faults = test.summary.faults if test.summary else ()
+        yield _Failure(rank_finding(finding, faults), _name_of(test), finding)
+        for defect in finding.defects:
+            yield _Failure(rank_finding(defect, ()), _name_of(test), defect)
 
 
 def _find_problems(failed: Sequence[SuiteTest]) -> list[Problem]:
     problems: list[Problem] = []
     by_cause: dict[str, Problem] = {}
-    for test in sorted(failed, key=_rank):
-        finding = _finding_of(test)
+    for _, test, finding in sorted(_list_failures(failed), key=lambda failure: failure.rank):
         keys = [one.key for one in finding.explanations] or [finding.sentence]
         if new_keys := [key for key in keys if key not in by_cause]:
-            new = [one for one in finding.explanations if one.key in new_keys]
-            problems.append(Problem(finding.sentence, new))
+            new = (one for one in finding.explanations if one.key in new_keys)
+            problems.append(Problem(finding.sentence, rank_causes(new)))
             by_cause |= dict.fromkeys(new_keys, problems[-1])
         for key in keys:
-            if _name_of(test) not in by_cause[key].tests:
-                by_cause[key].tests.append(_name_of(test))
+            if test not in by_cause[key].tests:
+                by_cause[key].tests.append(test)
     return problems
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from straybit.causes.wording import describe_advice
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.hindrances import Hindrance, HindranceKind
@@ -44,7 +45,8 @@ def after_restart(*probes, **facts):
 
 
 def advice_on(history):
-    return "\n".join(explain_history(history, [Risk.NO_RECOVERY], processes={}, groups={}))
+    advice = explain_history(history, [Risk.NO_RECOVERY], processes={}, groups={})
+    return "\n".join(describe_advice(advice))
 
 
 def test_a_service_that_is_still_starting_on_a_busy_machine_has_no_verdict():

@@ -2,6 +2,8 @@
 
 import pytest
 
+from straybit.causes.kinds import CauseKind
+from straybit.causes.records import Cause
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.checkers.data.own import OwnDataFindings
@@ -19,7 +21,7 @@ from straybit.chaos.history.own_data import (
     Place,
     Wipe,
 )
-from straybit.chaos.history.records import Diagnosis, MachineLoad
+from straybit.chaos.history.records import MachineLoad
 from straybit.chaos.history.survey import Dataset, StoreSurvey
 from straybit.chaos.trial.outcome_expectations import check_recovered
 from straybit.lost_time import LostTime
@@ -168,7 +170,8 @@ def test_unread_files_are_a_gap_unless_their_service_is_down(problems):
 @pytest.mark.parametrize("has_left_data", [False, True])
 def test_the_first_migration_of_an_empty_store_is_not_blamed(has_left_data):
     """It may drop each table before it creates that."""
-    diagnosis = Diagnosis("", "", ("a",), has_left_data=has_left_data)
+    kind = CauseKind.DATA_LEFT_BEHIND if has_left_data else CauseKind.SIGNAL_NOT_HANDLED
+    diagnosis = Cause(kind=kind, services=("a",), evidence="")
     history = outage_history(
         faults=[outage_period(diagnosis=diagnosis)],
         workloads=[StoreLayout(name="db", readers=("a",))],

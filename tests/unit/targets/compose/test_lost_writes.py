@@ -2,6 +2,10 @@
 
 import pytest
 
+from straybit.causes.kinds import CauseKind
+from straybit.causes.records import Cause
+from straybit.causes.starts import no_restart_policy
+from straybit.causes.wording import describe_advice
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
@@ -9,14 +13,13 @@ from straybit.chaos.errors import TargetError
 from straybit.chaos.history.operations import StoreLayout, TrialStage
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.problems import Problem, ProblemKind
-from straybit.chaos.history.records import Diagnosis, ProbeResult, ProbeRound
+from straybit.chaos.history.records import ProbeResult, ProbeRound, WriteTrace
 from straybit.chaos.history.visitor import APPLICATION
 from straybit.chaos.workload.connections.backlog import MAX_BACKLOG_S, Backlog
 from straybit.report.console.harm import summarize_harm
 from straybit.targets.compose.description.copy_key import may_have_writes
 from straybit.targets.compose.description.description import KEY, Description, description_in
 from straybit.targets.compose.evidence.caller_advice import explain_caller
-from straybit.targets.compose.evidence.policy_advice import explain_missing_policy
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.writes.causes import LostWrites
 from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way, without_logs
@@ -57,7 +60,7 @@ def test_a_cause_needs_its_evidence(way, stopped, hops, more, words):
     """Without any, the advice of the store follows, or none."""
     by_key = None if hops is None else {"a": hops}
     diagnosis = LostWrites(keys=["a"], way=way, stopped=stopped, hops=by_key, **more).diagnose()
-    assert words in diagnosis.cause if words else diagnosis is None
+    assert words in diagnosis.evidence if words else diagnosis is None
 
 
 @pytest.mark.parametrize(("harmed", "has_remedy"), [([], True), (["queue"], False)])
@@ -70,9 +73,9 @@ def test_a_queue_that_loses_every_write_gets_only_the_remedy_of_its_store(harmed
 
 def test_all_services_without_a_policy_are_named_in_one_phrase():
     """The remedy names them in the same way."""
-    diagnosis = explain_missing_policy(["db", "queue", "web"], may_be_optional=[])
-    assert diagnosis.cause.startswith("db, queue and web have no `restart` policy")
-    assert diagnosis.remedy.startswith("give db, queue and web `restart: unless-stopped`")
+    diagnosis = no_restart_policy(["db", "queue", "web"])
+    assert diagnosis.evidence.startswith("db, queue and web have no `restart` policy")
+    assert diagnosis.remedy.text.startswith("give db, queue and web `restart: unless-stopped`")
 
 
 @pytest.mark.parametrize(
@@ -84,7 +87,7 @@ def test_a_lost_rename_is_told_from_lost_content(is_empty, words):
     notes = KeptFile("web", "/data/notes", FileRole.RENAMED, Place.MOUNT)
     losses = {"web": [FileLoss(notes.path, 110, is_empty=is_empty)]}
     lost = LostWrites(keys=["a"], way=Way(files=[notes]), stopped=["web"], losses=losses)
-    assert words in lost.diagnose().cause
+    assert words in lost.diagnose().evidence
 
 
 def test_a_folder_stands_for_those_below_it():
@@ -104,7 +107,7 @@ def test_only_the_files_of_a_write_are_named():
         holders={"a": [ROW]},
         losses={"web": [FileLoss(path, 10) for path in paths]},
     )
-    assert lost.diagnose().cause == (
+    assert lost.diagnose().evidence == (
         "the row is still in the table notes of db, but its file is empty, "
         "since web never synced it: /data/uploads/a."
     )
@@ -115,7 +118,7 @@ def test_no_service_is_blamed_alone_for_a_shared_folder():
     way = Way(files=[UPLOADS._replace(container="worker")])
     losses = {name: [FileLoss("/data/uploads/a", 10)] for name in ("worker", "web")}
     lost = LostWrites(keys=["a"], way=way, stopped=["web", "worker"], losses=losses)
-    assert "since worker or web never synced them" in lost.diagnose().cause
+    assert "since worker or web never synced them" in lost.diagnose().evidence
 
 
 def test_a_rush_leaves_the_workers_a_limited_backlog():
@@ -161,17 +164,11 @@ def test_the_tests_with_writes_are_only_left_out_if_there_are_none(
 
 def test_what_keeps_a_service_down_is_explained_first():
     """The failure's first sentence is about that, and not about the writes."""
-    obstacle = Diagnosis("db has no policy.", "give it one.")
-    history = outage_history(faults=[outage_period(obstacle=obstacle)])
-    of_writes = {"the application": ["Its files are gone."]}
-    lines = explain_history(
-        history, [Risk.NO_RECOVERY], processes={}, groups={}, of_writes=of_writes
-    )
-    assert list(lines) == [
-        "Likely cause: db has no policy.",
-        "To prevent it: give it one.",
-        "Its files are gone.",
-    ]
+    obstacle = no_restart_policy(["db"])
+    trace = WriteTrace(advice={"the application": ("Its files are gone.",)})
+    history = outage_history(faults=[outage_period(obstacle=obstacle)], write_trace=trace)
+    advice = explain_history(history, [Risk.NO_RECOVERY], processes={}, groups={})
+    assert list(advice) == [obstacle, "Its files are gone."]
 
 
 def test_a_store_is_not_blamed_for_the_late_writes_of_the_application():
@@ -189,10 +186,10 @@ def test_a_store_is_not_blamed_for_the_late_writes_of_the_application():
 
 def test_an_application_is_only_blamed_if_its_store_has_its_data():
     """It then gets the advice for a caller, and not that for a proxy."""
-    _, remedy = explain_caller(outage_history(), APPLICATION)
-    assert "let it connect again" in remedy
-    emptied = outage_period(diagnosis=Diagnosis("", "", ("b",), has_left_data=True))
-    assert not list(explain_caller(outage_history(faults=[emptied]), APPLICATION))
+    assert "let it connect again" in explain_caller(outage_history(), APPLICATION).remedy.text
+    left = Cause(kind=CauseKind.DATA_LEFT_BEHIND, services=("b",), evidence="")
+    emptied = outage_period(diagnosis=left)
+    assert explain_caller(outage_history(faults=[emptied]), APPLICATION) is None
 
 
 @pytest.mark.parametrize(
@@ -208,4 +205,4 @@ def test_a_lost_subscription_is_no_outage_of_its_service(kind, words, remedy):
     probes = [ProbeRound(TrialStage.RECOVERY, (failure,))]
     history = outage_history(probes=probes, dependents=("web",))
     assert summarize_harm(TrialFindings(history), [Risk.NO_RECOVERY]).endswith(words)
-    assert remedy in " ".join(explain_caller(history, "web"))
+    assert remedy in " ".join(describe_advice([explain_caller(history, "web")]))

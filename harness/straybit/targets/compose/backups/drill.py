@@ -8,11 +8,12 @@ from contextlib import contextmanager
 from functools import partial
 
 from straybit.backends.containers.containers import service_of
+from straybit.causes.records import Cause
 from straybit.chaos.backups import Backups, Loss, RestoreWitness
 from straybit.chaos.errors import InvalidTrial, Retry, UnsupportedError
+from straybit.chaos.examiner import Examiner
 from straybit.chaos.history.backup import FolderChange
 from straybit.chaos.history.problems import Problem
-from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.targets.compose.backups.commands import DrillCommands
 from straybit.targets.compose.backups.containers import DrillContainers
@@ -49,7 +50,7 @@ class ContainerBackups(Backups):
         return ContainerDrill(self._system, name, fault, keeps_old=keeps_old, fills_disk=fills_disk)
 
 
-class ContainerDrill:
+class ContainerDrill(Examiner):
     """See `Drill`."""
 
     _folders: StoreFolders
@@ -281,6 +282,6 @@ class ContainerDrill:
         """See Drill."""
         return self._revival.check_servers()
 
-    def find_obstacle(self) -> Diagnosis | None:
+    def find_obstacle(self) -> Cause | None:
         """See Drill."""
         return self._revival.find_obstacle()

@@ -7,8 +7,10 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.causes import backups
+from straybit.causes.records import Cause
 from straybit.chaos.history.problems import Problem, sentences
-from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.compose.backups.scope import DisasterScope
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
@@ -20,11 +22,6 @@ from straybit.waiting import waiting_for
 
 UNCHANGED_S = 10.0
 """An empty server may lack a login or a peer until the restore. It gets this long to find them."""
-
-_LOST_MOUNTS = (
-    "back up all that it needs to start. If a folder comes from your repository instead, "
-    "mount it read-only, or add it to `folder`."
-)
 
 
 class Revival:
@@ -145,23 +142,15 @@ class Revival:
         self._compose.up(names)
         self._after_restart = self.await_application()
 
-    def find_obstacle(self) -> Diagnosis | None:
-        """See `Drill`."""
+    def find_obstacle(self) -> Cause | None:
+        """Return what would explain a service that does not work on the restored data."""
         if self._after_restart:
-            return Diagnosis(
-                "the restore has brought back something that only matters at a start, such as an "
-                "old password of the healthcheck. All worked until one more restart.",
-                "restore only your own databases and accounts. If the test of `down` and `up` "
-                "fails, too, fix that first.",
-            )
+            return backups.restore_breaks_start()
         if not self._scope.is_whole:
             return None
         with suppress(BackendError):
-            for failure in self._with_jobs.describe_failed_jobs():
-                return Diagnosis(
-                    f"on a new machine, `up` runs each job again, and {failure}.",
-                    "let that job succeed on the restored data, or " + _LOST_MOUNTS,
-                )
+            for job in self._with_jobs.find_failed_jobs():
+                return backups.job_fails_after_restore(service_of(job.name), str(job))
             for name in find_dead(self._services):
-                return Diagnosis(f"{name} cannot run on what the restore has left.", _LOST_MOUNTS)
+                return backups.exits_after_restore(service_of(name), name)
         return None

@@ -6,6 +6,7 @@ import json
 import secrets
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
+from typing import NamedTuple
 
 import msgspec
 
@@ -25,6 +26,16 @@ UP_TIMEOUT_S = 300.0
 """How long `up` may wait for health checks and jobs."""
 JOB_POLL_S = 0.2
 _LABEL = "straybit.update"
+
+
+class FailedJob(NamedTuple):
+    """The `name` of a job's container, and the `status` with which it has exited."""
+
+    name: str
+    status: int
+
+    def __str__(self) -> str:
+        return f"the job {self.name} exited with status {self.status}"
 
 
 class ComposeCommands:
@@ -148,7 +159,11 @@ class ComposeCommands:
 
     def describe_failed_jobs(self) -> Iterator[str]:
         """Yield a clause for each job that has exited with an error."""
+        return map(str, self.find_failed_jobs())
+
+    def find_failed_jobs(self) -> Iterator[FailedJob]:
+        """Yield each job that has exited with an error."""
         for name, summary in self._copy.by_name().items():
             details = None if name in self._services.names else self._copy.inspect(summary.id)
             if details and details.state.exit_code:
-                yield f"the job {name} exited with status {details.state.exit_code}"
+                yield FailedJob(name, details.state.exit_code)

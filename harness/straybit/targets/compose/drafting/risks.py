@@ -8,6 +8,7 @@ from enum import Enum
 from itertools import filterfalse
 
 from straybit.backends.containers.containers import service_of
+from straybit.causes.starts import NOTHING_COMES_BACK
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
 from straybit.report.suite.saving_steps import TITLE, describe_steps
@@ -17,7 +18,6 @@ from straybit.stores.versions import is_pinned
 from straybit.stores.weaknesses import Presence, assess, is_met, quote_setting
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.evidence.original_data import ServiceFolder
-from straybit.targets.compose.evidence.policy_advice import NOTHING_COMES_BACK
 from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
 
 MAX_NAMED = 3
@@ -65,7 +65,7 @@ def list_precautions(seen: SeenApplication) -> list[str]:
     lines = []
     if folders:
         remedy = suggest_volumes(folders, seen.original)
-        lines += f"To keep the data in new containers, {remedy}".splitlines()
+        lines += f"To keep the data in new containers, {remedy.text}".splitlines()
     if steps := describe_steps(seen.original.find_unsaved(folders, surveys)):
         lines += [f"{TITLE}:", *(f"  {line}" for line in steps)]
     return lines

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from straybit.chaos.history.advice import RemedyLine
+from straybit.causes.changes import CarryFolder
+from straybit.causes.records import Advice, Cause, Remedy
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.journal.unsaved import UnsavedData
 from straybit.report.suite.saving_steps import TITLE, describe_steps
@@ -41,20 +42,22 @@ class AdvisedEdits:
 
     def suggest_volumes(
         self, folders: Sequence[ServiceFolder], *, hosts: Collection[str] = ()
-    ) -> str:
+    ) -> Remedy:
         """Return the remedy of `volume_remedy.py`, and include its folders in the steps."""
         self.note()
-        self._folders |= dict.fromkeys(folders)
-        return suggest_volumes(folders, self.original, hosts=hosts)
+        remedy = suggest_volumes(folders, self.original, hosts=hosts)
+        carried = (step for step in remedy.steps if isinstance(step, CarryFolder))
+        self._folders |= dict.fromkeys(ServiceFolder(step.service, step.path) for step in carried)
+        return remedy
 
     def find_unsaved(self) -> UnsavedData:
         """Return what the changes would lose."""
         return self.original.find_unsaved(self._folders, self._surveys.values())
 
-    def with_steps(self, advice: Iterable[str], surveys: Iterable[StoreSurvey]) -> list[str]:
+    def with_steps(self, advice: Iterable[Advice], surveys: Iterable[StoreSurvey]) -> list[Advice]:
         """Return the advice for a failure, and after any remedy, the steps that keep the data."""
         self._surveys |= {survey.name: survey for survey in surveys}
-        lines = list(advice)
-        has_remedy = any(isinstance(line, RemedyLine) for line in lines)
+        parts = list(advice)
+        has_remedy = any(isinstance(part, Cause) and part.remedy for part in parts)
         steps = describe_steps(self.find_unsaved()) if has_remedy else []
-        return [*lines, f"{TITLE}:", *steps] if steps else lines
+        return [*parts, f"{TITLE}:", *steps] if steps else parts

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
+from straybit.backends.containers.containers import service_of
+from straybit.causes import stores
+from straybit.causes.records import Advice, Cause
+from straybit.causes.wording import in_store, quote_risks
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.leaders import Handover
-from straybit.chaos.durations import format_duration
-from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine, possible_cause
 from straybit.chaos.history.survey import StoreSurvey
 from straybit.stores.facts import KnownStore, Weakness
 from straybit.stores.roles import has_process
 from straybit.stores.weaknesses import Assessment, Presence, assess
 
-_UNDOCUMENTED = "Documented behaviour: no, as far as straybit knows."
 _OF_TWO_LEADERS = (Risk.LOST_WRITES, Risk.NO_RECOVERY)
 _OF_A_LOSS = (Risk.LOST_WRITES, Risk.LOST_OLD_DATA)
 _OF_AN_EXIT = (Risk.CRASH, Risk.NO_RECOVERY)
@@ -25,11 +27,12 @@ _OF_AN_EXIT = (Risk.CRASH, Risk.NO_RECOVERY)
 class StoreCase:
     """What is known about a store that some `faults` have hit.
 
-    `where` tells it from the others of a description. `handovers` is None if they are not known.
+    `name` tells it from the others of a description. `handovers` is None if they are not known.
     """
 
     store: KnownStore
     faults: Collection[str]
+    services: Sequence[str] = ()
     command_lines: Sequence[str] = ()
     survey: StoreSurvey | None = None
     handovers: Sequence[Handover] | None = None
@@ -39,53 +42,51 @@ class StoreCase:
     """The dead nodes that a restart policy keeps starting on damaged files."""
     has_refused_rot: bool = False
     """Whether a node has noticed bit rot, and has returned none of it."""
-    where: str = ""
+    name: str = ""
 
-    def explain(self, risks: Sequence[Risk]) -> Iterator[str]:
-        """Yield the causes that are shown, and only for the other risks those that are possible."""
+    def explain(self, risks: Sequence[Risk]) -> list[Advice]:
+        """Return the causes that are shown, and for the other risks those that are possible."""
+        if self.has_refused_rot and self._is_alone and set(risks) <= set(_OF_AN_EXIT):
+            return [stores.only_copy_damaged(self.services, self.store.name)]
         assessments = [assess(one, self.survey) for one in self.store.weaknesses if self._fits(one)]
+        causes, left = self._find_causes(risks, assessments)
+        remarks = list(self._explain_unknown(left, assessments)) if left else []
+        if self.store.may_be_cache and self.survey and set(risks).intersection(_OF_A_LOSS):
+            name = self.survey.name
+            if_cache = f"If {name} is only a cache, add `cache: true` to stores.{name} instead."
+            if causes:
+                causes[-1] = replace(causes[-1], alternatives=(if_cache,))
+            else:
+                remarks.append(if_cache)
+        return [*causes, *remarks]
+
+    def _find_causes(
+        self, risks: Sequence[Risk], assessments: Sequence[Assessment]
+    ) -> tuple[list[Cause], list[Risk]]:
+        """Return the causes, and the risks that none of them explains."""
+        causes = []
         left = list(risks)
-        if self.has_refused_rot and self._is_alone and set(left) <= set(_OF_AN_EXIT):
-            yield from self._explain_refusal()
-            return
         rivals = [one for one in self.handovers or () if one.overlap_s is not None]
         if rivals and set(_OF_TWO_LEADERS).intersection(left):
-            yield from self._explain_rivals(rivals[0], assessments)
+            causes.append(self._explain_rivals(rivals[0], assessments))
             left = [risk for risk in left if risk not in _OF_TWO_LEADERS]
         for presence in (Presence.SHOWN, Presence.POSSIBLE):
             for one in _select(assessments, presence, left):
-                yield from self._describe(one)
-                left = [
-                    risk for risk in left if risk not in (one.weakness.risk, *one.weakness.also)
-                ]
+                causes.append(self._explain_weakness(one))
+                explained = (one.weakness.risk, *one.weakness.also)
+                left = [risk for risk in left if risk not in explained]
         if self.dead and (of_exit := [risk for risk in left if risk in _OF_AN_EXIT]):
-            fate = "has exited, and nothing restarts it"
-            if self.dead[0] in self.rejecting:
-                fate = "finds damage in its files at each start, and exits"
-            yield CauseLine(
-                f"{self.dead[0]} {fate}. See the end of its log.",
-                self.where,
-                label=f"Cause of {_quote_risks(of_exit)}",
+            node = self.dead[0]
+            rejects = node in self.rejecting
+            causes.append(
+                stores.node_exited(service_of(node), node, of_exit, rejects_files=rejects)
             )
             left = [risk for risk in left if risk not in of_exit]
-        if left:
-            yield from self._explain_unknown(left, assessments)
-        if self.store.may_be_cache and self.survey and set(risks).intersection(_OF_A_LOSS):
-            name = self.survey.name
-            yield AsideLine(
-                f"If {name} is only a cache, add `cache: true` to stores.{name} instead."
-            )
+        return causes, left
 
     @property
     def _is_alone(self) -> bool:
         return self.survey is not None and len(self.survey.nodes) == 1
-
-    def _explain_refusal(self) -> Iterator[str]:
-        yield CauseLine(
-            f"{self.store.name} has rightly refused the damaged data, and no other node has it.",
-            self.where,
-        )
-        yield RemedyLine("only a backup helps. Take one regularly, and test it with `backups`.")
 
     def _fits(self, weakness: Weakness) -> bool:
         if weakness.needs_failover and self.handovers is not None and not self.handovers:
@@ -93,36 +94,39 @@ class StoreCase:
         is_hit = not set(weakness.faults).isdisjoint(self.faults)
         return is_hit and has_process(weakness.process, self.command_lines)
 
-    def _explain_rivals(self, rivals: Handover, assessments: Sequence[Assessment]) -> Iterator[str]:
-        yield CauseLine(
-            f"{rivals.old} and {rivals.new} both acknowledged writes as the leader, "
-            f"for {format_duration(rivals.overlap_s or 0)}.",
-            self.where,
-        )
+    def _explain_rivals(self, rivals: Handover, assessments: Sequence[Assessment]) -> Cause:
         of_failover = (one for one in assessments if one.weakness.needs_failover)
-        if shown := _select(of_failover, Presence.SHOWN, _OF_TWO_LEADERS):
-            yield f"{shown[0].evidence}: {shown[0].weakness.cause}"
-            yield from _advise(shown[0].weakness)
-        else:
-            yield RemedyLine("keep the old leader from taking writes once another one leads.")
-
-    def _describe(self, assessment: Assessment) -> Iterator[str]:
-        weakness, evidence = assessment.weakness, assessment.evidence
-        cause = " ".join(
-            filter(None, [weakness.cause, "" if self._is_alone else weakness.in_cluster])
+        shown = _select(of_failover, Presence.SHOWN, _OF_TWO_LEADERS)
+        return stores.two_leaders(
+            self.services,
+            old=rivals.old,
+            new=rivals.new,
+            overlap_s=rivals.overlap_s or 0,
+            flaw=self._as_flaw(shown[0], shown[0].weakness.cause) if shown else None,
         )
+
+    def _explain_weakness(self, assessment: Assessment) -> Cause:
+        weakness = assessment.weakness
+        sentences = [weakness.cause, "" if self._is_alone else weakness.in_cluster]
+        flaw = self._as_flaw(assessment, " ".join(filter(None, sentences)))
         if assessment.presence is Presence.SHOWN:
-            yield CauseLine(f"{evidence}: {cause}", self.where)
-        else:
-            yield possible_cause(cause, self.where)
-            if evidence:
-                yield f"{evidence}, so check that first."
-        yield from _advise(weakness)
+            return stores.shown_weakness(self.services, flaw)
+        return stores.possible_weakness(self.services, flaw)
+
+    def _as_flaw(self, assessment: Assessment, text: str) -> stores.KnownFlaw:
+        weakness = assessment.weakness
+        return stores.KnownFlaw(
+            subject=weakness.subject,
+            text=text,
+            settings=assessment.evidence,
+            manual=weakness.manual,
+            remedy=weakness.remedy_for(self.services),
+        )
 
     def _explain_unknown(
         self, risks: list[Risk], assessments: Sequence[Assessment]
     ) -> Iterator[str]:
-        yield f"Cause of {_quote_risks(risks)}{self.where}: unknown. {_UNDOCUMENTED}"
+        yield f"Cause of {quote_risks(risks)}{in_store(self.name)}: unknown. {stores.UNDOCUMENTED}"
         ruled_out = _select(assessments, Presence.RULED_OUT, risks)
         if safe := dict.fromkeys(one.evidence for one in ruled_out):
             yield f"These settings rule out the usual causes: {'; '.join(safe)}."
@@ -143,10 +147,6 @@ class StoreCase:
         )
 
 
-def _quote_risks(risks: Iterable[Risk]) -> str:
-    return " and ".join(map(json.dumps, risks))
-
-
 def _select(
     assessments: Iterable[Assessment], presence: Presence, risks: Collection[Risk]
 ) -> list[Assessment]:
@@ -157,14 +157,3 @@ def _select(
         if one.presence is presence and one.weakness.risk in risks and not is_explained:
             selected.append(one)
     return selected
-
-
-def _advise(weakness: Weakness) -> Iterator[str]:
-    if weakness.manual:
-        yield f"Documented behaviour: yes, see {weakness.manual}"
-    else:
-        yield _UNDOCUMENTED
-    if weakness.remedy:
-        yield RemedyLine(weakness.remedy)
-    else:
-        yield "No setting is known to prevent it."

@@ -7,13 +7,14 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from posixpath import dirname
 
+from straybit.causes import stores, volumes
+from straybit.causes.records import Advice, Cause
 from straybit.chaos.checkers.data.own import MAX_LINES, OwnDataFindings, name_datasets
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.own_data import CRASHES, DatasetHarm, judge_own_data
 from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.gaps import format_acceptance
-from straybit.chaos.history.advice import CauseLine, RemedyLine, remedy_lines
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
@@ -58,15 +59,16 @@ class OwnDataAdvice:
         harms = [harm for harm in self._harms if harm.risk is risk]
         return bool(harms) and all(map(self._flaw_behind, harms)) and not is_elsewhere
 
-    def describe_causes(self, store: KnownStore, where: str) -> Iterator[str]:
-        """Yield each such flaw, with its remedy."""
+    def find_causes(self, store: KnownStore, services: Sequence[str]) -> Iterator[Cause]:
+        """Yield a cause for each such flaw in the store that these services run."""
         by_flaw = defaultdict(list)
         for harm in filter(self._flaw_behind, self._harms):
             by_flaw[self._flaw_behind(harm)].append(harm.dataset)
         for flaw, datasets in by_flaw.items():
-            yield CauseLine(f"{name_datasets(datasets)} {flaw}.", where)
-            if remedy := store.dataset_remedies.get(flaw):
-                yield RemedyLine(remedy)
+            remedy = store.dataset_remedies.get(flaw, "")
+            yield stores.fragile_dataset(
+                services, name_datasets(datasets), flaw=flaw, remedy=remedy
+            )
 
     def describe_exemption(self) -> Iterator[str]:
         """Yield the line with which the description accepts the loss."""
@@ -76,7 +78,7 @@ class OwnDataAdvice:
 
 def explain_application(
     findings: TrialFindings, risks: Sequence[Risk], suggest_volumes: SuggestVolumes
-) -> Iterator[str]:
+) -> Iterator[Advice]:
     """Explain the harm to files and to SQLite, and the tables that a start has wiped."""
     checks = {check.store: check for check in findings.history.own_data}
     by_store = defaultdict(list)
@@ -93,12 +95,10 @@ def explain_application(
         yield from _suggest_acceptance(findings.history)
 
 
-def _explain_abandoned(check: OwnDataCheck) -> Iterator[str]:
+def _explain_abandoned(check: OwnDataCheck) -> Iterator[Cause]:
     for database in check.update.databases if check.update else ():
         if database.is_abandoned:
-            old, new = database.name, database.twin
-            yield CauseLine(f"the new version looks for its data in {new}, and not in {old}.")
-            yield RemedyLine(f"set its location back to {old}, or move the data before the update.")
+            yield volumes.data_location_changed(check.owner, old=database.name, new=database.twin)
 
 
 def _suggest_acceptance(history: TrialHistory) -> Iterator[str]:
@@ -127,28 +127,35 @@ def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
     return not all(_is_of_application(harm, checks[harm.store]) for harm in harms)
 
 
+def has_harmed_own_data(findings: TrialFindings, store: str, risks: Sequence[Risk]) -> bool:
+    """Return whether the user's data in a store has shown a risk. The only store has no name."""
+    checks = {check.store: check for check in findings.history.own_data}
+    harms = (harm for harm in OwnDataFindings(findings.history).proven if harm.risk in risks)
+    in_stores = (harm for harm in harms if not _is_of_application(harm, checks[harm.store]))
+    return any(store in ("", harm.store) for harm in in_stores)
+
+
 def _is_of_application(harm: DatasetHarm, check: OwnDataCheck) -> bool:
     is_abandoned = check.update and any(one.is_abandoned for one in check.update.databases)
     return bool(check.service or harm.wipe or harm.names or is_abandoned)
 
 
-def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[str]:
+def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[Cause]:
     for wipe in [harm.wipe for harm in harms if harm.wipe][:1]:
-        yield CauseLine(f"{wipe.service} sends `{wipe.statement}` each time that it starts.")
-        yield RemedyLine("let it create only what is missing, as migrations do.")
+        yield volumes.wiped_at_start(wipe.service, wipe.statement)
 
 
 def explain_places(
     harms: Sequence[DatasetHarm], check: OwnDataCheck, suggest_volumes: SuggestVolumes
-) -> Iterator[str]:
+) -> Iterator[Advice]:
     """Name the folders of one check that are in no volume, with the lines to add."""
     places = {_folder_of(harm.dataset): harm.place for harm in harms if harm.place}
     if not places:
         return
     service, folders = check.service, list(places)[:MAX_LINES]
+    remedy = suggest_volumes([ServiceFolder(service, folder) for folder in folders])
     for folder in folders:
-        yield CauseLine(f"{service} keeps data in {folder}, which is {places[folder]}.")
-    yield from remedy_lines(suggest_volumes([ServiceFolder(service, one) for one in folders]))
+        yield volumes.data_in_no_volume(service, folder, place=places[folder], remedy=remedy)
     if check.files and (unused := check.files.unused_points):
         yield f"Its volume at {unused[0]} has no files."
 

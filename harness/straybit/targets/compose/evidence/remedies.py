@@ -8,7 +8,11 @@ from dataclasses import dataclass
 from functools import partial
 from types import MappingProxyType
 
+from msgspec.structs import replace
+
 from straybit.backends.containers.containers import service_of
+from straybit.causes.callers import blocked_call
+from straybit.causes.records import Advice, Cause
 from straybit.chaos.checkers.culprits import DATA_RISKS, nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.dependents import find_failed_dependent
@@ -18,10 +22,9 @@ from straybit.chaos.checkers.full_copies import is_left_behind
 from straybit.chaos.checkers.hindrances import describe_blocked_call
 from straybit.chaos.checkers.leaders import find_handovers
 from straybit.chaos.checkers.stores import stores_by_service
-from straybit.chaos.history.advice import CauseLine, possible_cause, remedy_lines
 from straybit.chaos.history.full_copy import OUTRUN
 from straybit.chaos.history.problems import short_name
-from straybit.chaos.history.records import Diagnosis, TrialHistory
+from straybit.chaos.history.records import TrialHistory
 from straybit.stores.facts import BackupFacts, KnownStore
 from straybit.stores.roles import store_in
 from straybit.targets.compose.evidence.backup_advice import explain_restore
@@ -30,6 +33,7 @@ from straybit.targets.compose.evidence.causes import StoreCase
 from straybit.targets.compose.evidence.own_data_advice import (
     OwnDataAdvice,
     explain_application,
+    has_harmed_own_data,
     has_other_harm,
 )
 from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes, suggest_volumes
@@ -59,10 +63,12 @@ class _Software:
         services = set(map(service_of, names)).difference(self.excluded)
         return [store_in(self.processes.get(service, ())) for service in services]
 
-    def command_lines(self, store: KnownStore) -> list[str]:
+    def containers_of(self, store: KnownStore) -> list[str]:
         own = (name for name in self.processes if service_of(name) not in self.excluded)
-        by_container = [self.processes[name] for name in own]
-        return [line for lines in by_container if store_in(lines) is store for line in lines]
+        return [name for name in own if store_in(self.processes[name]) is store]
+
+    def command_lines(self, store: KnownStore) -> list[str]:
+        return [line for name in self.containers_of(store) for line in self.processes[name]]
 
 
 def explain_history(
@@ -72,21 +78,20 @@ def explain_history(
     processes: Mapping[str, Sequence[str]],
     groups: Mapping[str, Sequence[str]],
     upstreams: Mapping[str, Sequence[str]] = MappingProxyType({}),
-    of_writes: Mapping[str, Sequence[str]] = MappingProxyType({}),
     suggest_volumes: SuggestVolumes = suggest_volumes,
-) -> Iterator[str]:
+) -> Iterator[Advice]:
     """Explain the harm in each known store that has shown some. `processes` are by container.
 
     `upstreams` has the services behind each S3 endpoint.
-    `of_writes` has the lines for the stores that stand for the application.
     """
+    of_writes = history.write_trace.advice
+    yield from filter(None, [history.write_trace.repeated_error])
     obstacles = [period.obstacle for period in history.periods if period.obstacle]
     if obstacles and any(risk in risks for risk in _OF_RECOVERY):
-        for obstacle in obstacles:
-            yield from _explain(obstacle)
+        yield from obstacles
         risks = [risk for risk in risks if risk not in _OF_RECOVERY]
-    for lines in () if history.has_restore else of_writes.values():
-        yield from lines
+    for advice in () if history.has_restore else of_writes.values():
+        yield from advice
 
     callers = {risk: find_failed_dependent(history, risk) for risk in risks}
     yield from _explain_services(history, callers)
@@ -107,47 +112,61 @@ def explain_history(
         if name in of_writes or (of_writes and not name):
             continue
         others = {service for service, owner in owners.items() if owner != name}
-        if diagnoses := _diagnoses_in(history, excluded=others if name else ()):
-            for diagnosis in diagnoses:
-                yield from _explain(diagnosis, _in_store(name))
-            continue
         software = _Software(processes, groups, excluded=others)
-        if (store := _find_suspect(findings, own_risks, software, upstreams)) is None:
-            continue
-        hit = (period for period in history.periods if store in software.stores_of(period.services))
-        faults = {_AS_STORES_SEE_IT.get(period.kind, period.kind) for period in hit}
-        copies = [one for one in history.full_copies if store in software.stores_of([one.node])]
-        if any(is_left_behind(copy, history) for copy in copies):
-            faults = {OUTRUN}
-        survey = next(
-            (one for one in history.surveys if store in software.stores_of(one.nodes)), None
-        )
-        case = StoreCase(
-            store=store,
-            faults=faults,
-            command_lines=software.command_lines(store),
-            survey=survey,
-            handovers=None if survey is None else find_handovers(history, survey),
-            dead=[node for node in history.dead if store in software.stores_of([node])],
-            rejecting=[node for node in history.dead if rejects_its_files(history, node)],
-            has_refused_rot=any(rot.refusal and not rot.has_changed_data for rot in findings.rots),
-            where=_in_store(name),
-        )
-        own_data = OwnDataAdvice(findings, survey, own_risks)
-        yield from own_data.describe_causes(store, case.where)
-        yield from case.explain([risk for risk in own_risks if not own_data.explains(risk)])
-        yield from own_data.describe_exemption()
+        diagnoses = _diagnoses_in(history, excluded=others if name else ())
+        is_own = has_harmed_own_data(findings, name, own_risks)
+        for part in diagnoses or _explain_store(findings, name, own_risks, software, upstreams):
+            if isinstance(part, Cause):
+                yield replace(part, store=name, has_hit_own_data=is_own)
+            else:
+                yield part
 
 
-def _explain_services(history: TrialHistory, callers: Mapping[Risk, str]) -> Iterator[str]:
+def _explain_store(
+    findings: TrialFindings,
+    name: str,
+    risks: Sequence[Risk],
+    software: _Software,
+    upstreams: Mapping[str, Sequence[str]],
+) -> Iterator[Advice]:
+    """Explain some risks by the facts of the known store that has shown them, if there is one."""
+    history = findings.history
+    if (store := _find_suspect(findings, risks, software, upstreams)) is None:
+        return
+    hit = (period for period in history.periods if store in software.stores_of(period.services))
+    faults = {_AS_STORES_SEE_IT.get(period.kind, period.kind) for period in hit}
+    copies = [one for one in history.full_copies if store in software.stores_of([one.node])]
+    if any(is_left_behind(copy, history) for copy in copies):
+        faults = {OUTRUN}
+    survey = next((one for one in history.surveys if store in software.stores_of(one.nodes)), None)
+    nodes = survey.nodes if survey else software.containers_of(store)
+    case = StoreCase(
+        store=store,
+        faults=faults,
+        services=sorted(set(map(service_of, nodes))),
+        command_lines=software.command_lines(store),
+        survey=survey,
+        handovers=None if survey is None else find_handovers(history, survey),
+        dead=[node for node in history.dead if store in software.stores_of([node])],
+        rejecting=[node for node in history.dead if rejects_its_files(history, node)],
+        has_refused_rot=any(rot.refusal and not rot.has_changed_data for rot in findings.rots),
+        name=name,
+    )
+    own_data = OwnDataAdvice(findings, survey, risks)
+    yield from own_data.find_causes(store, case.services)
+    yield from case.explain([risk for risk in risks if not own_data.explains(risk)])
+    yield from own_data.describe_exemption()
+
+
+def _explain_services(history: TrialHistory, callers: Mapping[Risk, str]) -> Iterator[Cause]:
     """Name the blocked calls of those that stay down, and explain the other failed `callers`."""
     hindrances = history.hindrances if Risk.NO_RECOVERY in callers else ()
     blocked = {short_name(one.node): one for one in hindrances if one.hosts}
     for hindrance in blocked.values():
-        yield possible_cause(f"{describe_blocked_call(hindrance)}.")
+        yield blocked_call(service_of(hindrance.node), describe_blocked_call(hindrance))
     for caller in dict.fromkeys(callers.values()):
-        if caller and caller not in blocked:
-            yield from explain_caller(history, caller)
+        if caller and caller not in blocked and (cause := explain_caller(history, caller)):
+            yield cause
 
 
 def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | None:
@@ -155,7 +174,7 @@ def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | No
     return known.backup if known else None
 
 
-def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Diagnosis]:
+def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Cause]:
     """What a fault has seen of the set-up is better evidence than a store's usual weakness."""
     diagnoses = []
     for period in history.periods:
@@ -164,15 +183,6 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[D
         if set(map(service_of, diagnosis.services or period.services)).difference(excluded):
             diagnoses.append(diagnosis)
     return diagnoses
-
-
-def _explain(diagnosis: Diagnosis, where: str = "") -> Iterator[str]:
-    yield CauseLine(diagnosis.cause, where)
-    yield from remedy_lines(diagnosis.remedy)
-
-
-def _in_store(name: str) -> str:
-    return f" in {name}" if name else ""
 
 
 def _risks_by_store(findings: TrialFindings, risks: Sequence[Risk]) -> dict[str, list[Risk]]:

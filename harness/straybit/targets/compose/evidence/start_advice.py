@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from straybit.chaos.gaps import ALL_DATA, NO_START, Defect, format_acceptance
-from straybit.chaos.history.advice import AsideLine, CauseLine, RemedyLine
+from straybit.causes.records import Advice, Defect
+from straybit.causes.starts import no_start_on_own_data
+from straybit.chaos.gaps import ALL_DATA, NO_START, format_acceptance
 
 
 def describe_failed_start(name: str) -> str:
@@ -13,14 +14,6 @@ def describe_failed_start(name: str) -> str:
 
 def explain_failed_start(name: str, failure: str) -> Defect:
     """Return the defect. `failure` says how the container's copy has exited, with its log."""
-    acceptance = format_acceptance([ALL_DATA])
-    advice = [
-        *failure.splitlines(),
-        CauseLine(f"{name} starts without data, but not on the files that it has now."),
-        RemedyLine(
-            f"don't restart {name} yet. While it still runs, take a backup, "
-            "and correct what the log of its copy complains about."
-        ),
-        AsideLine(f"To test an empty copy instead, write `{acceptance}` in x-straybit."),
-    ]
+    cause = no_start_on_own_data(name, acceptance=format_acceptance([ALL_DATA]))
+    advice: list[Advice] = [*failure.splitlines(), cause]
     return Defect(sentence=describe_failed_start(name), risk=NO_START, advice=advice)

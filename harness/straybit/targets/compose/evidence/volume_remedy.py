@@ -7,11 +7,11 @@ Files that are in no volume are moved by the steps of `saving_steps.py`.
 from __future__ import annotations
 
 import itertools
-import json
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import dataclass
 
+from straybit.causes.changes import CarryFolder, HostName, NamedVolume, list_additions
+from straybit.causes.records import Remedy
 from straybit.targets.compose.disks.data_folders import ROOT
 from straybit.targets.compose.disks.volumes import point_around
 from straybit.targets.compose.evidence.original_data import (
@@ -22,18 +22,8 @@ from straybit.targets.compose.evidence.original_data import (
 
 _NO_CONTAINERS = OriginalData()
 
-SuggestVolumes = Callable[[Sequence[ServiceFolder]], str]
+SuggestVolumes = Callable[[Sequence[ServiceFolder]], Remedy]
 """`suggest_volumes` for one application."""
-
-
-@dataclass(frozen=True)
-class _Volume:
-    """One to mount at a `point`. `existing` names the anonymous volume that is there now."""
-
-    service: str
-    point: str
-    name: str
-    existing: str
 
 
 def suggest_volumes(
@@ -41,34 +31,43 @@ def suggest_volumes(
     original: OriginalData = _NO_CONTAINERS,
     *,
     hosts: Collection[str] = (),
-) -> str:
-    """Return the lines that give each folder a volume, and each of the `hosts` a lasting name."""
+) -> Remedy:
+    """Return the remedy that gives each folder a volume, and each of the `hosts` a lasting name."""
     volumes = _plan([one for one in folders if one.path != ROOT], original)
-    services = list(dict.fromkeys([*(one.service for one in volumes), *hosts]))
+    host_names = [_keep_host_name(service, original) for service in hosts]
+    changes: list[NamedVolume | HostName] = [*volumes, *host_names]
     lines = []
-    if services:
-        additions = _list_additions(services, volumes, hosts, original)
-        lines += ["add these lines to the compose file:", *(f"    {line}" for line in additions)]
-    for service in services:
+    if changes:
+        lines.append("add these lines to the compose file:")
+        lines += (f"    {line}" for line in list_additions(changes))
+    for service in dict.fromkeys(change.service for change in changes):
         own = [one for one in volumes if one.service == service]
         lines += _list_caveats(own, original.containers_of(service), is_host=service in hosts)
     for service in dict.fromkeys(one.service for one in folders if one.path == ROOT):
         lines.append(_explain_root(service, original))
-    return "\n".join(lines)
+    steps = tuple(CarryFolder(service, path) for service, path in folders)
+    return Remedy("\n".join(lines), tuple(changes), steps)
 
 
-def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[_Volume]:
+def _keep_host_name(service: str, original: OriginalData) -> HostName:
+    present = (one.host_name for one in original.containers_of(service))
+    return HostName(service, next(present, service))
+
+
+def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[NamedVolume]:
     """A name has the whole path, so that the remedies of two failures do not share it."""
-    volumes: dict[tuple[str, str], _Volume] = {}
+    volumes: dict[tuple[str, str], NamedVolume] = {}
     for service, folder in folders:
-        point, existing = folder, ""
+        point, existing, is_tmpfs = folder, "", False
         for first in original.containers_of(service)[:1]:
             around = point_around(folder, first.mounts)
             if around in first.anonymous or around in first.in_memory:
                 point, existing = around, first.anonymous.get(around, "")
+                is_tmpfs = around in first.in_memory
         stem = re.sub("[^A-Za-z0-9]+", "-", f"{service}-{point}")
         name = _free_name(stem, {*original.volume_names, *(one.name for one in volumes.values())})
-        volumes.setdefault((service, point), _Volume(service, point, name, existing))
+        volume = NamedVolume(service, point, name, existing=existing, replaces_tmpfs=is_tmpfs)
+        volumes.setdefault((service, point), volume)
     return list(volumes.values())
 
 
@@ -77,29 +76,8 @@ def _free_name(stem: str, taken: Collection[str]) -> str:
     return next(name for name in itertools.chain([stem], numbered) if name not in taken)
 
 
-def _list_additions(
-    services: Sequence[str],
-    volumes: Sequence[_Volume],
-    hosts: Collection[str],
-    original: OriginalData,
-) -> Iterator[str]:
-    yield "services:"
-    for service in services:
-        yield f"  {service}:"
-        if service in hosts:
-            present = (one.host_name for one in original.containers_of(service))
-            yield f"    hostname: {_as_yaml(next(present, service))}"
-        if mounts := [f"{one.name}:{one.point}" for one in volumes if one.service == service]:
-            yield f"    volumes: {_as_yaml(mounts)}"
-    if volumes:
-        yield "volumes:"
-    for one in volumes:
-        settings = f" {{external: true, name: {_as_yaml(one.existing)}}}" if one.existing else ""
-        yield f"  {one.name}:{settings}"
-
-
 def _list_caveats(
-    volumes: Sequence[_Volume], replicas: Sequence[OriginalContainer], *, is_host: bool
+    volumes: Sequence[NamedVolume], replicas: Sequence[OriginalContainer], *, is_host: bool
 ) -> Iterator[str]:
     if not replicas:
         return
@@ -110,7 +88,7 @@ def _list_caveats(
                 f"{one.name} is the volume that {one.service} has now, so no data moves. "
                 f"Remove any other entry for {one.point}."
             )
-        elif one.point in first.in_memory:
+        elif one.replaces_tmpfs:
             yield f"Remove the tmpfs of {one.service} at {one.point}."
     if others:
         yield (
@@ -132,7 +110,3 @@ def _explain_root(service: str, original: OriginalData) -> str:
         f"{service} needs a named volume, and / can have none. Back its data up, "
         f"set {setting or 'the data folder'} to the volume's mount point, and restore it there."
     )
-
-
-def _as_yaml(value: str | Sequence[str]) -> str:
-    return json.dumps(value, ensure_ascii=False).replace("$", "$$")

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from straybit.chaos.history.records import Diagnosis
+from straybit.causes.records import Cause
+from straybit.causes.volumes import LeftData, data_left_behind
 from straybit.targets.compose.disks.data_folders import DataFolder
 from straybit.targets.compose.evidence.advised_edits import AdvisedEdits
 from straybit.targets.compose.evidence.original_data import ServiceFolder
@@ -30,34 +31,23 @@ class LeftBehind:
         return sorted({folder.point for folder in (*self.unmounted, *self.anonymous)})
 
 
-def diagnose(containers: Sequence[LeftBehind], edits: AdvisedEdits) -> Diagnosis | None:
-    """Return None if all data has reached the new containers."""
-    services = list({one.service: one for one in containers if any(_causes(one))}.values())
+def diagnose(containers: Sequence[LeftBehind], edits: AdvisedEdits) -> Cause | None:
+    """Return why new containers lack data, or None if all has reached them."""
+    lacking = (one for one in containers if one.points() or one.named_after_host)
+    services = list({one.service: one for one in lacking}.values())
     if not services:
         return None
-    cause = " ".join(sentence for one in services for sentence in _causes(one))
     folders = [ServiceFolder(one.service, point) for one in services for point in one.points()]
     hosts = [one.service for one in services if one.named_after_host]
-    lines = [
-        edits.suggest_volumes(folders, hosts=hosts),
-        "A cache that may start empty needs no change.",
-    ]
-    names = tuple(one.service for one in services)
-    return Diagnosis(cause, "\n".join(lines), names, has_left_data=True)
+    remedy = edits.suggest_volumes(folders, hosts=hosts)
+    return data_left_behind(list(map(_as_left_data, services)), remedy)
 
 
-def _causes(one: LeftBehind) -> Iterator[str]:
-    for folder in one.unmounted:
-        yield f"{one.service} keeps its data in {folder.path}, which is in no volume."
-    for folder in one.anonymous:
-        yield (
-            f"{one.service} keeps its data in {folder.path}, "
-            "in an anonymous volume that compose does not give to the new container."
-        )
-    if one.unused_points and (one.unmounted or one.anonymous):
-        yield f"Its volume at {one.unused_points[0]} has none of that data."
-    if one.named_after_host:
-        yield (
-            f"{one.service} has named {one.named_after_host} after its host, "
-            "and each new container gets another host name."
-        )
+def _as_left_data(left: LeftBehind) -> LeftData:
+    return LeftData(
+        service=left.service,
+        unmounted=[folder.path for folder in left.unmounted],
+        anonymous=[folder.path for folder in left.anonymous],
+        named_after_host=left.named_after_host,
+        unused_points=left.unused_points,
+    )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import Maintenance
 from straybit.targets.compose.maintenance.arrival import NewNode
 from straybit.targets.compose.maintenance.departure import Departure
@@ -27,13 +26,13 @@ class ContainerMaintenance(Maintenance):
 
     def describe_stop(self, node: str) -> str:
         """See Maintenance."""
-        if line := Stop.of(self.system.backend.services, container_of(node), node).describe():
+        if line := self.examine_stop(node).describe():
             self.system.backend.edits.note()
         return line
 
-    def diagnose_stop(self, node: str) -> Diagnosis | None:
+    def examine_stop(self, node: str) -> Stop:
         """See Maintenance."""
-        return Stop.of(self.system.backend.services, container_of(node), node).diagnose()
+        return Stop.of(self.system.backend.services, container_of(node), node)
 
     def quote_log(self, node: str) -> str:
         """See Maintenance."""

@@ -6,14 +6,16 @@ import signal
 from dataclasses import dataclass
 
 from straybit.backends.containers.containers import service_of
-from straybit.chaos.history.records import Diagnosis
+from straybit.causes import stops
+from straybit.causes.records import Cause
+from straybit.chaos.examiner import Examiner
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.first_process import FirstProcess
 from straybit.targets.compose.containers.succession import signal_number
 
 
 @dataclass(frozen=True, kw_only=True)
-class Stop:
+class Stop(Examiner):
     """A node that got the signal `sent`, and exited with a `status` as in `Exit`."""
 
     node: str
@@ -42,8 +44,8 @@ class Stop:
         """Return a line if its server was killed, or else an empty string."""
         diagnosis = self.diagnose()
         advice = "Check its `stop_signal` and `stop_grace_period`"
-        if diagnosis is not None:
-            advice = f"{diagnosis.cause} To prevent it, {diagnosis.remedy.rstrip('.')}"
+        if diagnosis and diagnosis.remedy:
+            advice = f"{diagnosis.evidence} To prevent it, {diagnosis.remedy.text.rstrip('.')}"
         if not self._has_timed_out:
             return advice if diagnosis else ""
         return (
@@ -51,26 +53,22 @@ class Stop:
             f"{self.sent}. {advice}"
         )
 
-    def diagnose(self) -> Diagnosis | None:
+    def diagnose(self) -> Cause | None:
         """Return why the server has never got the signal, if that is so."""
         first, node, number = self.first, self.node, signal_number(self.sent)
         if first is None or number is None:
             return None
-        about = (service_of(node),)
+        service = service_of(node)
         has_died_at_once = self.status == -number and not first.handles(number)
         if (server := first.server_of_shell) and (self._has_timed_out or has_died_at_once):
-            role = "the main process" if first.is_behind_init else "PID 1"
-            return Diagnosis(
-                f"In {node}, the shell `{first.program}` is {role}, and does not pass {self.sent} "
-                f"on to `{server}`, so every stop kills that.",
-                f"start `{server}` with `exec` in that script or command.",
-                about,
+            return stops.signal_not_passed_on(
+                service,
+                node,
+                signal=self.sent,
+                shell=first.program,
+                server=server,
+                is_behind_init=first.is_behind_init,
             )
         if self._has_timed_out and not (first.is_behind_init or first.handles(number)):
-            return Diagnosis(
-                f"In {node}, `{first.program}` is PID 1 and has no handler for {self.sent}, "
-                "so it never gets that signal.",
-                f"let it handle {self.sent}, or give {service_of(node)} `init: true`.",
-                about,
-            )
+            return stops.signal_not_handled(service, node, signal=self.sent, program=first.program)
         return None

@@ -10,7 +10,8 @@ from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.threads import DeferredSignals
-from straybit.chaos.history.records import Diagnosis
+from straybit.causes.records import Cause
+from straybit.chaos.examiner import Examiner
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.maintenance.advice import diagnose
@@ -22,7 +23,7 @@ from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.system import ComposeSystem
 
 
-class Substitution(ClusterChange):
+class Substitution(ClusterChange, Examiner):
     """New containers for `nodes`."""
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], fault: str) -> None:
@@ -59,9 +60,13 @@ class Substitution(ClusterChange):
             self._replaced[name] = self._services.details[name]
             self._services.switch(name, self._staged.pop(name))
 
+    def diagnose(self) -> Cause | None:
+        """Return which data the new containers have not got, if any. Ask after the last start."""
+        return self._diagnosis
+
     @cached_property
-    def diagnosis(self) -> Diagnosis | None:
-        """See NewContainers."""
+    def _diagnosis(self) -> Cause | None:
+        """The faults of all nodes share one search."""
         with suppress(BackendError):  # advice must not change a verdict
             left_behind = find_left_behind(self._services, self._system.disks, self._replaced)
             return diagnose(left_behind, self._system.backend.edits)

@@ -16,9 +16,9 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
 from straybit.backends.target_host import TargetHost
+from straybit.causes.records import Defect
 from straybit.chaos.errors import InvalidTrial
-from straybit.chaos.gaps import Defect, Gap
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.gaps import Gap
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
 from straybit.journal.unsaved import UnsavedData
@@ -91,10 +91,6 @@ class ComposeHost(TargetHost):
         """What the copy lacks, and what a fault has needed in vain."""
         self.defects: list[Defect] = []
         """What the faults have shown apart from the result of their trials."""
-        self.investigate: Callable[[TrialHistory], None] = lambda _: None
-        """Looks for the obstacle of a failed trial. That may repair the copy, so it comes last."""
-        self.investigated_at = 0.0
-        """When that has last ended. What its experiments did is no harm of the test."""
         self._exits: list[Exit] = []
         self._next_event = 0
         self._attached_at = self._learned_at = services.clock.unix_now()

@@ -34,7 +34,7 @@ class ReplacementCheck:
         trials = self._system.trials
         if not isinstance(trials, Trials):
             return
-        since = max(self._checked_at, _last_judged_at(trials), self._host.investigated_at)
+        since = max(self._checked_at, _last_judged_at(trials))
         replaced = self._host.services.replacements.replaced_since(since)
         self._checked_at = LIVE.now()
         if not replaced or self._host.away():

@@ -26,14 +26,15 @@ from dataclasses import dataclass, field
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.causes.records import Advice, Defect
 from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.errors import InvalidTrial, TargetError, UnsupportedError
+from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.faults.flips import toxic_of
-from straybit.chaos.gaps import ALL_DATA, Defect, Gap
+from straybit.chaos.gaps import ALL_DATA, Gap
 from straybit.chaos.history.hindrances import Hindrance
 from straybit.chaos.history.problems import Problem, sentences
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.records import TrialHistory, WriteTrace
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
 from straybit.chaos.trial.states import Lacking, compare_states
@@ -277,24 +278,22 @@ class ComposeSystem(InstrumentedSystem):
             return list(suggest_checks(self.backend, history))
         return ()
 
-    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[str]:
+    def trace_writes(self, history: TrialHistory) -> WriteTrace:
+        """See InstrumentedSystem."""
+        return self.backend.writes.trace(history)
+
+    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
         """See InstrumentedSystem."""
         services = self._services
-        writes = self.backend.writes
-        of_writes, error = writes.explain(history), writes.quote_error(history)
-        if Risk.NO_RECOVERY in risks:
-            with suppress(BackendError, ProxyError, InvalidTrial):  # advice changes no verdict
-                self.backend.investigate(history)
-        lines = explain_history(
+        advice = explain_history(
             history,
             risks,
             processes=services.processes,
             groups=services.description.groups,
             upstreams=self.backend.s3_endpoints.upstreams,
-            of_writes=of_writes,
             suggest_volumes=self.backend.edits.suggest_volumes,
         )
-        return [*filter(None, [error]), *self.backend.edits.with_steps(lines, history.surveys)]
+        return self.backend.edits.with_steps(advice, history.surveys)
 
     def find_update(self) -> PendingUpdate:
         """See InstrumentedSystem."""

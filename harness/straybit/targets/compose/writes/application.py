@@ -6,18 +6,22 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
+from msgspec.structs import replace
+
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.causes.records import Advice
+from straybit.causes.wording import in_store
+from straybit.causes.writes import job_redelivered_late
 from straybit.chaos.checkers.data.catalog import check_data
 from straybit.chaos.checkers.dependents import stores_work_since
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
 from straybit.chaos.checkers.stores import nodes_of
 from straybit.chaos.durations import format_duration
-from straybit.chaos.history.advice import CauseLine, remedy_lines
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.own_data import Place
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.records import TrialHistory, WriteTrace
 from straybit.chaos.workload.connections.backlog import Backlog
 from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.application import ApplicationSurvey
@@ -163,40 +167,33 @@ class ApplicationWrites:
 
     # -- after a failure ---------------------------------------------------------------------------
 
-    def explain(self, history: TrialHistory) -> dict[str, list[str]]:
-        """Return the lines that say where each store has lost writes, if that is known."""
-        explanations = {}
+    def trace(self, history: TrialHistory) -> WriteTrace:
+        """Return where each store has lost writes, as far as the application still shows it."""
+        by_store = {}
         for log in store_logs(history):
             ledger = check_ledger(log)
             if log.layout.name in self._ways and (ledger.lost or ledger.unverified or ledger.late):
+                is_blind = bool(log.layout.why_blind)
                 with suppress(BackendError, ProxyError):  # advice changes no verdict
-                    if lines := list(
-                        self._explain(ledger, history, is_blind=bool(log.layout.why_blind))
-                    ):
-                        explanations[log.layout.name] = lines
-        return explanations
+                    if advice := tuple(self._explain(ledger, history, is_blind=is_blind)):
+                        by_store[log.layout.name] = advice
+        return WriteTrace(advice=by_store, repeated_error=self._quote_error(history))
 
     def _explain(
         self, ledger: LedgerFindings, history: TrialHistory, *, is_blind: bool
-    ) -> Iterator[str]:
-        where = f" in {ledger.store}" if len(self._ways) > 1 else ""
+    ) -> Iterator[Advice]:
+        store = ledger.store if len(self._ways) > 1 else ""
         if is_blind:
             yield "If the fault has ended a session, let `write` and `read` log in each time."
         elif not (ledger.lost or ledger.unverified):
-            yield CauseLine(
-                "These writes are not lost. If a worker has taken a job and not finished it, many "
-                "queues deliver it again only after a timeout, often an hour. Shorten that; "
-                "in Celery, it is `visibility_timeout`.",
-                label="",
-            )
-        elif diagnosis := self._collect_evidence(ledger, history).diagnose():
-            if diagnosis.remedy:
-                yield CauseLine(diagnosis.cause, where)
-                yield from remedy_lines(diagnosis.remedy)
+            yield job_redelivered_late()
+        elif cause := self._collect_evidence(ledger, history).diagnose():
+            if cause.remedy:
+                yield replace(cause, store=store)
             else:
-                yield f"Lost{where}: {diagnosis.cause}"
+                yield f"Lost{in_store(store)}: {cause.evidence}"
 
-    def quote_error(self, history: TrialHistory) -> str:
+    def _quote_error(self, history: TrialHistory) -> str:
         """Return a line about an error that the application keeps logging, or an empty string."""
         if not self._ways or history.reverted is None:
             return ""

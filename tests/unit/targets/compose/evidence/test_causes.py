@@ -2,6 +2,8 @@
 
 import pytest
 
+from straybit.causes.changes import StoreFlag
+from straybit.causes.wording import describe_advice
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.leaders import Handover, find_handovers
 from straybit.chaos.history.operations import Operation, Put, StoreLayout
@@ -24,7 +26,7 @@ def explain(*nodes, kind="postgres", fault="PowerLoss", risk=Risk.LOST_WRITES, *
     by_name = dict(zip("ab", nodes, strict=False))
     survey = StoreSurvey(name="db", nodes=by_name, described=evidence.pop("described", {}))
     case = StoreCase(store=facts_for(kind), faults=[fault], survey=survey, **evidence)
-    return "\n".join(case.explain([risk]))
+    return "\n".join(describe_advice(case.explain([risk])))
 
 
 def test_a_cause_has_its_value_and_its_node():
@@ -88,6 +90,18 @@ def test_the_leaders_decide_between_the_disk_and_the_failover(handovers, wait, c
     assert cause in text.splitlines()[0]
     assert remedy in text.splitlines()[-2]
     assert "add `cache: true` to stores.db" in text.splitlines()[-1]
+
+
+def test_a_flag_comes_with_the_step_that_keeps_the_keys():
+    """Redis starts empty if it gets the flag first."""
+    survey = StoreSurvey(name="db", nodes={"a": node({"appendonly": "no"})})
+    case = StoreCase(store=facts_for("redis"), faults=["Kill"], services=["a"], survey=survey)
+    (cause,) = case.explain([Risk.LOST_WRITES])
+    assert cause.remedy.changes == (StoreFlag("a", ("--appendonly", "yes")),)
+    (step,) = cause.remedy.steps
+    assert (step.service, step.command) == ("a", "CONFIG SET appendonly yes")
+    assert cause.remedy.text.startswith("run `CONFIG SET appendonly yes` on each running server")
+    assert "Only then start each with `--appendonly yes`" in cause.remedy.text
 
 
 def handovers_in(writers, *, is_sharded=False, only_leaders_write=True):

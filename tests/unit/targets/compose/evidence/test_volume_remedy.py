@@ -4,6 +4,7 @@ import textwrap
 
 from ruamel.yaml import YAML
 
+from straybit.causes.changes import CarryFolder, HostName, NamedVolume
 from straybit.targets.compose.evidence.original_data import (
     OriginalContainer,
     OriginalData,
@@ -20,7 +21,8 @@ def container(name="shop-db-1", **facts):
 
 def remedy(paths, *containers, hosts=(), taken=()):
     original = OriginalData(containers=containers, volume_names=taken)
-    return suggest_volumes([ServiceFolder("db", path) for path in paths], original, hosts=hosts)
+    folders = [ServiceFolder("db", path) for path in paths]
+    return suggest_volumes(folders, original, hosts=hosts).text
 
 
 def additions(text):
@@ -77,3 +79,19 @@ def test_data_in_the_root_needs_a_backup():
 def test_compose_reads_no_variable_in_a_path():
     """It would mount the volume elsewhere."""
     assert additions(remedy(['/a "$b"']))["services"]["db"]["volumes"] == ['db-a-b-:/a "$$b"']
+
+
+def test_the_remedy_has_its_changes_and_steps_as_fields():
+    """A program needs none of its sentences."""
+    present = container(
+        host_name="old", mounts=["/a", "/b"], anonymous={"/a": ANONYMOUS}, in_memory=["/b"]
+    )
+    folders = [ServiceFolder("db", path) for path in ("/a", "/b", "/c")]
+    suggested = suggest_volumes(folders, OriginalData(containers=[present]), hosts=["db"])
+    assert suggested.changes == (
+        NamedVolume("db", "/a", "db-a", existing=ANONYMOUS),
+        NamedVolume("db", "/b", "db-b", replaces_tmpfs=True),
+        NamedVolume("db", "/c", "db-c"),
+        HostName("db", "old"),
+    )
+    assert CarryFolder("db", "/c") in suggested.steps

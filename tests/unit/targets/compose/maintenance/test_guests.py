@@ -19,8 +19,8 @@ def find(version, **modes):
 def test_only_an_old_engine_does_not_wait_for_a_network():
     """A newer one is among the remedies."""
     (guest,) = find("28.5.2+dfsg4", network_mode=OWNER)
-    assert guest.diagnose().cause.startswith("app has `network_mode: service:vpn`")
-    assert "Docker Engine 29" in guest.diagnose().remedy
+    assert guest.diagnose().evidence.startswith("app has `network_mode: service:vpn`")
+    assert "Docker Engine 29" in guest.diagnose().alternatives[0]
     assert not find("29.0.0", network_mode=OWNER)
 
 
@@ -29,5 +29,5 @@ def test_no_engine_waits_for_another_namespace(key):
     """The wait for a network is enough if the same container owns that."""
     (guest,) = find("29.1.3", **{f"{key}_mode": OWNER})
     assert (guest.name, guest.key, guest.owner) == ("app", key, "vpn")
-    assert "Docker Engine" not in guest.diagnose().remedy
+    assert not guest.diagnose().alternatives
     assert not find("29.1.3", network_mode=OWNER, **{f"{key}_mode": OWNER})

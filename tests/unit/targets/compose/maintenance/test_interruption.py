@@ -193,5 +193,5 @@ def test_the_cause_says_what_the_control_has_shown(works_without, words):
     """A broken update is not blamed on the kill."""
     kill = SqliteKill(service="web", path="/a.db", commits=1, is_late=False)
     diagnosis = kills.explain_failure(kill, works_without=works_without)
-    assert words in diagnosis.cause
-    assert ("take a backup" in diagnosis.remedy) is (works_without is not False)
+    assert words in diagnosis.evidence
+    assert ("take a backup" in diagnosis.remedy.text) is (works_without is not False)

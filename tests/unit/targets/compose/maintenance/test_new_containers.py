@@ -92,6 +92,6 @@ def test_the_remedy_has_only_the_services_that_need_it():
     assert diagnose([LeftBehind("web", unused_points=["/logs"])], edits) is None
     replica = LeftBehind("db", anonymous=[DataFolder("/data/db", "/data")])
 
-    remedy = diagnose([LeftBehind("web"), replica, replica], edits).remedy
+    remedy = diagnose([LeftBehind("web"), replica, replica], edits).remedy.text
 
     assert 'services:\n      db:\n        volumes: ["db-data:/data"]\n    volumes:' in remedy

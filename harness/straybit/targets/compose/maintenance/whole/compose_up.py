@@ -11,8 +11,10 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
+from straybit.causes import starts
+from straybit.causes.records import Cause
 from straybit.chaos.durations import format_duration
-from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.maintenance import ApplicationChange
 from straybit.targets.compose.containers.application_copy import CopyVersion
 from straybit.targets.compose.containers.compose_commands import ComposeCommands
@@ -81,7 +83,6 @@ class _WholeUp(ApplicationChange):
         with self._explaining():
             self._error = self._compose.up()
         self._up_s = LIVE.now() - began
-        self._host.investigate = Inquiry(self._system, self._copy, follows_depends_on=True)
         return self._error
 
     def describe_effect(self) -> str:
@@ -93,7 +94,7 @@ class _WholeUp(ApplicationChange):
             lines += self._compose.describe_failed_jobs()
         return "; ".join([*filter(None, lines), f"`up` took {format_duration(self._up_s)}"])
 
-    def diagnose(self) -> Diagnosis | None:
+    def diagnose(self) -> Cause | None:
         """Data that is left behind is lost however cleanly its server has stopped."""
         with suppress(BackendError):  # advice must not change a verdict
             if self._holders:
@@ -104,15 +105,16 @@ class _WholeUp(ApplicationChange):
         with_data = (one for one in self._stops if service_of(one.node) in self._holders)
         return next(filter(None, map(Stop.diagnose, with_data)), None)
 
-    def find_obstacle(self) -> Diagnosis | None:
+    def find_obstacle(self) -> Cause | None:
         """Compose never starts the services that wait for a job which has failed."""
         with suppress(BackendError):
-            for failure in self._compose.describe_failed_jobs() if self._error else ():
-                return Diagnosis(
-                    f"`up` runs each job again, and {failure}. What depends on it never started.",
-                    "let that job succeed when its work is done already.",
-                )
+            for job in self._compose.find_failed_jobs() if self._error else ():
+                return starts.job_fails_again(service_of(job.name), str(job))
         return None
+
+    def experiment(self, history: TrialHistory) -> Cause | None:
+        """See Examiner."""
+        return Inquiry(self._system, self._copy, follows_depends_on=True).run(history)
 
     def quote_log(self) -> str:
         """Return what has made `up` fail, such as a job."""

@@ -13,7 +13,8 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import is_older
 from straybit.backends.containers.namespaces import is_owner_in
-from straybit.chaos.history.records import Diagnosis
+from straybit.causes import starts
+from straybit.causes.records import Cause
 
 WAITS_FOR_NETWORK_SINCE = "29.0"
 _NETWORK = "network_mode"
@@ -27,19 +28,13 @@ class EarlyGuest:
     key: str
     owner: str
 
-    def diagnose(self) -> Diagnosis:
+    def diagnose(self) -> Cause:
         """Return why it stays down."""
-        guest, owner = service_of(self.name), service_of(self.owner)
-        remedy = (
-            "let something, such as systemd, run `docker compose up --detach` after a reboot, "
-            "and write `up_at_boot: true` in x-straybit."
-        )
-        if self.key == _NETWORK:
-            remedy += f"\nOr upgrade to Docker Engine {WAITS_FOR_NETWORK_SINCE}, which waits."
-        return Diagnosis(
-            f"{guest} has `{self.key}: service:{owner}`, and after a reboot this engine may start "
-            f"it before {owner}. That start fails, and no `restart` policy repeats it.",
-            remedy,
+        return starts.starts_before_owner(
+            service_of(self.name),
+            service_of(self.owner),
+            key=self.key,
+            waiting_engine=WAITS_FOR_NETWORK_SINCE if self.key == _NETWORK else "",
         )
 
 

@@ -7,20 +7,17 @@ from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.causes import starts
+from straybit.causes.records import Cause, Defect
 from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.gaps import PRIVATE_DISKS, Defect, Gap
-from straybit.chaos.history.records import Diagnosis
+from straybit.chaos.gaps import PRIVATE_DISKS, Gap
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.maintenance import Machine
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.compose_commands import ComposeCommands
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.stops import halt, stop_gracefully
 from straybit.targets.compose.disks.volumes import mounts_of, volumes_in
-from straybit.targets.compose.evidence.policy_advice import (
-    explain_clean_exit,
-    explain_dead_machine,
-    explain_missing_policy,
-)
 from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.order import StartOrder
 from straybit.targets.compose.maintenance.whole.guests import EarlyGuest, find_early_guests
@@ -123,9 +120,6 @@ class CopyMachine(Machine):
                 self._start_with_compose()
             else:
                 self._leave_down()
-        self._host.investigate = Inquiry(
-            self._system, self._copy, follows_depends_on=not self._has_policies
-        )
         return self._error
 
     def _has_policy(self, name: str) -> bool:
@@ -139,8 +133,8 @@ class CopyMachine(Machine):
         """The test fails for that, and goes on to judge the data after `up`."""
         host = self._host
         if not any(defect.sentence == _DEAD_MACHINE for defect in host.defects):
-            lines = explain_dead_machine(sorted(set(map(service_of, self._needed))))
-            advice = host.edits.with_steps(lines, ())
+            cause = starts.no_restart_policy(sorted(set(map(service_of, self._needed))))
+            advice = host.edits.with_steps([cause], ())
             defect = Defect(sentence=_DEAD_MACHINE, risk=Risk.NO_RECOVERY, advice=advice)
             host.defects.append(defect)
 
@@ -198,20 +192,25 @@ class CopyMachine(Machine):
             if name not in down:
                 services.start(name)
 
-    def find_obstacle(self) -> Diagnosis | None:
-        """See ApplicationChange."""
+    def find_obstacle(self) -> Cause | None:
+        """See Examiner."""
         if not (down := sorted(set(map(service_of, self._left_down)))):
             return self._explain_early_guest()
         called = {link.callee for link in self._host.callers.links}
         uncalled = self._services.description.callers.keys() - called
-        return explain_missing_policy(down, may_be_optional=sorted(uncalled & set(down)))
+        return starts.no_restart_policy(down, may_be_optional=sorted(uncalled & set(down)))
 
-    def _explain_early_guest(self) -> Diagnosis | None:
+    def _explain_early_guest(self) -> Cause | None:
         services = self._services
         for guest in self._early_guests:
             if services.left_down.intersection(services.with_guests([guest.name])):
                 return guest.diagnose()
         return None
+
+    def experiment(self, history: TrialHistory) -> Cause | None:
+        """See Examiner."""
+        inquiry = Inquiry(self._system, self._copy, follows_depends_on=not self._has_policies)
+        return inquiry.run(history)
 
     def quote_log(self) -> str:
         """Return what has made `up` fail, such as a job."""
@@ -246,13 +245,13 @@ class OrderlyMachine(CopyMachine):
         """Describe the stops that have ended in a kill."""
         return "; ".join(filter(None, map(Stop.describe, self._stops.values())))
 
-    def diagnose(self) -> Diagnosis | None:
+    def diagnose(self) -> Cause | None:
         """Return why the stop of a node with data has ended in a kill, if one has."""
         stops = (stop for name, stop in self._stops.items() if name in self._with_data)
         return next(filter(None, map(Stop.diagnose, stops)), None)
 
-    def find_obstacle(self) -> Diagnosis | None:
+    def find_obstacle(self) -> Cause | None:
         """A missing policy shows after a power failure, too, so `on-failure` comes first."""
         if clean := sorted(set(map(service_of, filter(self._has_policy, self._left_down)))):
-            return explain_clean_exit(clean)
+            return starts.clean_exit_is_final(clean)
         return super().find_obstacle()

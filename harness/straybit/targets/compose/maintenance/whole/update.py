@@ -10,8 +10,9 @@ from ipaddress import IPv4Address
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.causes.records import Cause
+from straybit.causes.starts import calls_old_address
 from straybit.chaos.history.problems import Problem, ProblemKind
-from straybit.chaos.history.records import Diagnosis
 from straybit.chaos.maintenance import ApplicationChange
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.callers.ports import listening_ports
@@ -161,30 +162,15 @@ class ServiceUpdate(ApplicationChange):
             return ""
         return f"the engine gave {self._service} its old address again"
 
-    def diagnose(self) -> Diagnosis | None:
-        """See ApplicationChange."""
+    def diagnose(self) -> Cause | None:
+        """See Examiner."""
         return next(filter(None, map(Stop.diagnose, self._stops)), None)
 
-    def find_obstacle(self) -> Diagnosis | None:
+    def find_obstacle(self) -> Cause | None:
         """Name the services that have reached a placeholder."""
         callers = sorted(self._callers_of_old(RECENT_CALL_S))
-        return explain_old_address(self._service, callers) if callers else None
+        return calls_old_address(callers, self._service) if callers else None
 
     def quote_log(self) -> str:
         """See ApplicationChange."""
         return self._host.quote_log(self.nodes[0])
-
-
-def explain_old_address(service: str, callers: Collection[str]) -> Diagnosis:
-    """Return the diagnosis for services that do not follow another one to its new address."""
-    names = " and ".join(callers)
-    verb = "calls" if len(callers) == 1 else "call"
-    return Diagnosis(
-        f"straybit forced another address on {service}, and {names} still {verb} the old one. "
-        "The engine often gives the old address out again. It does not if a lower one is free, "
-        "or if another container starts first, as when several services are updated together.",
-        f"let {names} look up the name {service} again for new connections. In nginx, that takes "
-        "`resolver 127.0.0.11 valid=5s;` and a variable in `proxy_pass`.\n"
-        f"Or let compose restart {names} with each update: "
-        f"`depends_on: {{{service}: {{condition: service_started, restart: true}}}}`.",
-    )

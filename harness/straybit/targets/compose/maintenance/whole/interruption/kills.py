@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from straybit.backends.containers.containers import service_of
+from straybit.causes import updates
+from straybit.causes.records import Cause
 from straybit.chaos.checkers.messages.wording import count_of
-from straybit.chaos.history.records import Diagnosis
 
 STEPS = (1, 2, 3, 5, 10, 30)
 """How many commits each start may make. Most migrations that cannot resume fail at the first."""
-
-_REMEDY = (
-    "take a backup before each update. Let the migration make its changes, and record them, "
-    "in one transaction, or make each of its steps repeatable."
-)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -83,32 +80,17 @@ def describe_kills(kills: Sequence[Kill]) -> str:
     return f"straybit killed {', and then '.join(map(str, kills))}"
 
 
-def explain_failure(kill: Kill, *, works_without: bool | None) -> Diagnosis:
-    """Return the diagnosis for an application that does not work after its last kill.
+def explain_failure(kill: Kill, *, works_without: bool | None) -> Cause:
+    """Return the cause for an application that does not work after its last kill.
 
     `works_without` is the result of the same update without a kill, or None if that is unknown.
     """
     if works_without is False:
-        return Diagnosis(
-            "The update also fails without a kill, on the same data.",
-            "correct the update first. The test without a kill shows how it fails.",
-        )
-    evidence = (
-        "Without a kill, the same update works on the same data."
-        if works_without
-        else "straybit could not try the same update without a kill, so see that test first."
-    )
-    return Diagnosis(
-        f"The migration cannot resume: straybit killed {kill}, "
-        f"and the next `up` did not finish it. {evidence}",
-        _REMEDY,
-    )
+        return updates.fails_without_kill()
+    service = service_of(kill.service)
+    return updates.migration_cannot_resume(service, str(kill), has_control=bool(works_without))
 
 
-def explain_loss(kills: Sequence[Kill]) -> Diagnosis:
-    """Return the diagnosis for data that is harmed after some kills."""
-    return Diagnosis(
-        f"If the update keeps the data without a kill, its migration does not resume correctly: "
-        f"{describe_kills(kills)}.",
-        _REMEDY,
-    )
+def explain_loss(kills: Sequence[Kill]) -> Cause:
+    """Return the cause for data that is harmed after some kills."""
+    return updates.migration_resumes_wrongly(describe_kills(kills))

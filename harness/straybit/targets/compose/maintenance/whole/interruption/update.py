@@ -8,8 +8,9 @@ from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.causes.records import Cause
 from straybit.chaos.gaps import Gap
-from straybit.chaos.history.records import Diagnosis, TrialHistory
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.maintenance import ApplicationChange
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
 from straybit.targets.compose.maintenance.whole.interruption import kills
@@ -82,16 +83,22 @@ class InterruptedUpdate(ApplicationChange):
         """See ApplicationChange."""
         return self._update.explain_doubt()
 
-    def diagnose(self) -> Diagnosis | None:
-        """See ApplicationChange."""
+    def diagnose(self) -> Cause | None:
+        """See Examiner."""
         of_kills = kills.explain_loss(self._kills) if self._kills else None
         return self._update.diagnose() or of_kills
 
-    def find_obstacle(self) -> Diagnosis | None:
+    def find_obstacle(self) -> Cause | None:
         """Blame the last kill, until the control has shown more."""
         if not self._kills:
             return self._update.find_obstacle()
         return kills.explain_failure(self._kills[-1], works_without=None)
+
+    def experiment(self, history: TrialHistory) -> Cause | None:
+        """After a kill, try the same update without one."""
+        if self._course is None or not self._kills:
+            return self._update.experiment(history)
+        return self._course.run_control()
 
     def quote_log(self) -> str:
         """See ApplicationChange."""
@@ -116,15 +123,8 @@ class _Course:
         self._sql = SqlTrigger(host, migrators)
         self._sqlite = SqliteTrigger(agent, copy, migrators)
         self.kills: list[Kill] = []
-        self._began = LIVE.now()
 
     def run(self) -> str:
-        error = self._start_until_spared()
-        if self.kills:
-            self._host.investigate = self._investigate
-        return error
-
-    def _start_until_spared(self) -> str:
         while point := kills.next_point(self.kills):
             earlier = len(self.kills)
             error = self._start(point)
@@ -152,17 +152,14 @@ class _Course:
                     LIVE.wait_until(is_over, timeout_s, every_s=POLL_S)
         return error
 
-    def _investigate(self, history: TrialHistory) -> None:
-        period = history.faults[-1] if history.faults else None
-        if period is None or not period.began < self._began <= (period.ended or 0):
-            return
+    def run_control(self) -> Cause:
+        """Try the update without a kill, and return what that says about the failure."""
         works_without = self._control.works(self._update.start)
-        self._host.investigate = lambda _: None
-        self._host.investigated_at = LIVE.now()
-        period.obstacle = kills.explain_failure(self.kills[-1], works_without=works_without)
         if works_without is False:
             with suppress(BackendError, ProxyError):
-                period.obstacle = self._update.find_obstacle() or period.obstacle
+                if obstacle := self._update.find_obstacle():
+                    return obstacle
+        return kills.explain_failure(self.kills[-1], works_without=works_without)
 
     def conclude(self) -> str:
         """Note the gaps, and return what has become of the migration."""

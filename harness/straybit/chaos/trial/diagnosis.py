@@ -1,0 +1,30 @@
+"""Ask the examiners of a trial's faults for causes, and write these into its history."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+
+from straybit.backends import BackendError
+from straybit.causes.records import Cause
+from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.examiner import Examiner
+from straybit.chaos.history.records import FaultPeriod, TrialHistory
+from straybit_faults.client import ProxyError
+
+
+def examine(period: FaultPeriod, examiners: Sequence[Examiner]) -> None:
+    """Record what the examiners of a fault can tell without changing anything."""
+    period.diagnosis = _first(examiner.diagnose() for examiner in examiners)
+    period.obstacle = _first(examiner.find_obstacle() for examiner in examiners)
+
+
+def run_experiments(history: TrialHistory, examiners: Sequence[Examiner]) -> None:
+    """Let the examiners of the last fault look for its obstacle, and record any that they find."""
+    with suppress(BackendError, ProxyError, InvalidTrial):  # advice changes no verdict
+        if obstacle := _first(examiner.experiment(history) for examiner in examiners):
+            history.faults[-1].obstacle = obstacle
+
+
+def _first(causes: Iterable[Cause | None]) -> Cause | None:
+    return next(filter(None, causes), None)
