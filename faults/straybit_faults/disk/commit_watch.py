@@ -4,8 +4,8 @@ Theory of operation.
 A kill through the engine takes as long as hundreds of commits. So the watch first takes one of
 SQLite's own locks, without which no writer can commit. Locks belong to the file, and so work
 between containers. inotify wakes the watch while the last commit is still being synced, and it
-then waits in the kernel for the writer to unlock. A quick writer may get further all the same,
-so the commits are counted again afterwards.
+then waits in the kernel for the writer to unlock. On a busy machine, a quick writer may get further
+all the same, so the commits are counted again afterwards.
 
 The locks are those of https://www.sqlite.org/lockingv3.html and walformat.html.
 """
@@ -17,8 +17,8 @@ import fcntl
 import os
 import select
 import threading
-from collections.abc import Collection, Iterable
-from contextlib import suppress
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from straybit_faults.disk.files import CHUNK_BYTES
@@ -58,7 +58,10 @@ class CommitWatch:
             self._released.set()
 
     def await_limit(self, timeout_s: float) -> CommitCounter | None:
-        """Return the counter of the database that has reached the limit, if one does in time."""
+        """Return the counter of the database that has reached the limit, if one does in time.
+
+        A writer that keeps its lock all the time is only reported at the end of that time.
+        """
         self._reached.wait(timeout_s)
         return self._blocked
 
@@ -76,6 +79,7 @@ class CommitWatch:
         self.set_limit(0, ())
 
     def _follow(self) -> None:
+        _hurry()
         while not self._is_closed:
             if select.select([self._events], [], [], CLOSE_POLL_S)[0]:
                 os.read(self._events, CHUNK_BYTES)
@@ -85,8 +89,10 @@ class CommitWatch:
                     continue
                 released = self._released = threading.Event()
                 self._blocked = counter
-                self._reached.set()
-            _block(counter, released)
+            with _locking(counter):
+                if not released.is_set():
+                    self._reached.set()
+                released.wait()
         os.close(self._events)
 
     def _find_at_limit(self) -> CommitCounter | None:
@@ -99,17 +105,22 @@ class CommitWatch:
         return None
 
 
-def _block(counter: CommitCounter, released: threading.Event) -> None:
+@contextmanager
+def _locking(counter: CommitCounter) -> Iterator[None]:
     """Hold the lock of a database. The process loses it when it closes that file anywhere."""
-    places = [(counter.path, _READERS_BYTES)]
-    if counter.has_log:
-        places.insert(0, (Path(f"{counter.path}-shm"), _WRITER_BYTE))
-    for path, (length, start) in places:
-        with suppress(FileNotFoundError), path.open("rb", buffering=0) as file:
-            fcntl.lockf(file, fcntl.LOCK_SH, length, start)
-            released.wait()
-            return
-    released.wait()
+    log_index = Path(f"{counter.path}-shm")
+    with ExitStack() as stack:
+        with suppress(FileNotFoundError):
+            has_index = counter.has_log and log_index.exists()
+            file = stack.enter_context((log_index if has_index else counter.path).open("rb"))
+            fcntl.lockf(file, fcntl.LOCK_SH, *(_WRITER_BYTE if has_index else _READERS_BYTES))
+        yield
+
+
+def _hurry() -> None:
+    """Let this thread run as soon as it is woken, if the engine allows that."""
+    with suppress(PermissionError):
+        os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
 
 
 def _watch_folders(folders: Iterable[Path]) -> int:

@@ -199,18 +199,20 @@ class Cluster:
             options=f"{options}, trace=True" if trace else options,
         )
 
-    def rehearse_update(self, *, must_go_back: bool = False) -> None:
+    def rehearse_update(self, *, kill_migration: bool = False, must_go_back: bool = False) -> None:
         """Run the next `docker compose up` on a copy, and check that it keeps all data.
 
         If that would change no container, the test passes, and says so.
         Afterwards, the old images start on the updated data, and the result says whether they work.
         That only fails the test with `must_go_back`.
+        With `kill_migration`, the migration is killed after some of its statements or commits,
+        and the next `up` must finish it. The old images then only start with `must_go_back`.
         Raises TrialFailed, or InvalidTrial if the trial cannot tell.
         """
         rehearsal = UpdateRehearsal(
             system=self._judged_system, trials=self._trials, new_trial=self.trial
         )
-        rehearsal.run(must_go_back=must_go_back)
+        rehearsal.run(kill_migration=kill_migration, must_go_back=must_go_back)
 
     def accept_risk(self, risk: str, *others: str) -> None:
         """Let this test end as XFAIL, instead of failing, if it sees only these kinds of harm.

@@ -145,6 +145,10 @@ class Maintenance:
         """Return the next `docker compose up`, which must change something."""
         raise _needs_containers(fault)
 
+    def interrupted_update(self, fault: str) -> ApplicationChange:
+        """Return the same, with kills in the middle of its migration, and an `up` after each."""
+        raise _needs_containers(fault)
+
     def rollback(self, fault: str) -> ApplicationChange:
         """Return the `up` that takes that update back."""
         raise _needs_containers(fault)

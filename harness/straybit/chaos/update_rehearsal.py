@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from straybit.chaos.errors import InvalidTrial, TrialFailed
-from straybit.chaos.faults.next_update import NextUpdate, Rollback
+from straybit.chaos.faults.next_update import KilledUpdate, NextUpdate, Rollback
 from straybit.chaos.gaps import require_no_gaps
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.site import FaultValue
@@ -14,6 +14,7 @@ from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 
 CAN_GO_BACK = "You can go back: the old images work on the updated data."
+WITH_KILLS = "In the test that kills its migration,"
 TAKE_A_BACKUP = "Take a backup first."
 
 
@@ -28,17 +29,20 @@ class UpdateRehearsal:
     trials: Trials
     new_trial: Callable[[FaultValue], Trial]
 
-    def run(self, *, must_go_back: bool) -> None:
+    def run(self, *, kill_migration: bool, must_go_back: bool) -> None:
         """Update the copy, if the next `up` would change it, and then go back."""
         update = self.system.find_update()
         self.trials.update_notes.append(update.sentence)
         require_no_gaps(update.gaps, self.system.accepted_gaps)
         if update.gaps or not update.is_pending:
             return
-        self._play(self.new_trial(NextUpdate()))
+        trial = self.new_trial(KilledUpdate() if kill_migration else NextUpdate())
+        self._play(trial)
+        if kill_migration:
+            self.trials.update_notes.append(f"{WITH_KILLS} {'; '.join(trial.history.effects)}.")
         if must_go_back:
             self._require_way_back()
-        else:
+        elif not kill_migration:
             self._try_way_back()
 
     def _play(self, trial: Trial) -> None:

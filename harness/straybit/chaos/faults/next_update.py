@@ -18,6 +18,15 @@ class NextUpdate(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True)
         return [ApplicationOutage(self, change, "the next update", is_race=True)]
 
 
+class KilledUpdate(msgspec.Struct, frozen=True, tag=True):
+    """A `NextUpdate` whose migration is killed in its middle. Each kill is followed by `up`."""
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        change = site.maintenance.interrupted_update(repr(self))
+        return [ApplicationOutage(self, change, "the interrupted update", is_race=True)]
+
+
 class Rollback(msgspec.Struct, frozen=True, tag=True):
     """`docker compose up` with the images and settings from before a `NextUpdate`."""
 

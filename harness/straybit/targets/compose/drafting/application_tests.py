@@ -27,6 +27,7 @@ class ApplicationTests(Family):
             templates.ORDERLY_REBOOT_TEST,
             templates.WHOLE_DOWN_TEST,
             templates.NEXT_UPDATE_TEST,
+            templates.KILLED_UPDATE_TEST,
         )
         for template in (reboot, *others):
             self._outline.uses[template].append(("", {}))

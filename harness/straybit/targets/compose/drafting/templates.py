@@ -165,6 +165,11 @@ def test_the_next_update_keeps_the_data(cluster):
     # `docker compose up` with the images that you have pulled, and the settings of your files.
     cluster.rehearse_update()  # to require a way back to the old images, add must_go_back=True
 """
+KILLED_UPDATE_TEST = """
+def test_the_next_update_survives_a_kill(cluster):
+    # The same, but its migration is killed in the middle. The next `up` must finish it.
+    cluster.rehearse_update(kill_migration=True)
+"""
 UPDATE_TEST = """
 def test_an_update_breaks_no_caller{suffix}(cluster):
     with cluster.trial(Update({service})) as trial:  # a new container, at another address
@@ -215,6 +220,7 @@ def test_a_changed_write_is_not_stored{suffix}(cluster):
 """
 ORDER = (
     NEXT_UPDATE_TEST,
+    KILLED_UPDATE_TEST,
     REBOOT_TEST,
     REBOOT_WITH_STORES_TEST,
     WHOLE_DOWN_TEST,

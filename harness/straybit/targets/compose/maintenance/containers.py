@@ -12,6 +12,7 @@ from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.recreation import ContainerRecreation
 from straybit.targets.compose.maintenance.upgrade import Upgrade
 from straybit.targets.compose.maintenance.whole.compose_up import WholeDownAndUp, WholeUpdate
+from straybit.targets.compose.maintenance.whole.interruption.update import InterruptedUpdate
 from straybit.targets.compose.maintenance.whole.reboot import CopyMachine, OrderlyMachine
 from straybit.targets.compose.maintenance.whole.update import ServiceUpdate
 from straybit.targets.compose.network.node_names import container_of
@@ -53,6 +54,10 @@ class ContainerMaintenance(Maintenance):
     def next_update(self, fault: str) -> WholeUpdate:
         """See Maintenance."""
         return WholeUpdate(self.system, fault, self.system.require_copy(fault).next_version)
+
+    def interrupted_update(self, fault: str) -> InterruptedUpdate:
+        """See Maintenance."""
+        return InterruptedUpdate(self.system, self.next_update(fault), fault)
 
     def rollback(self, fault: str) -> WholeUpdate:
         """See Maintenance."""

@@ -548,7 +548,7 @@ def test_callers_must_follow_while_the_leader_is_dead():
 def test_one_service_is_enough():
     """It needs no blank, and the commands of the visitor are a comment."""
     drafts = Drafts({}, description=COPY, callers={"edge": WEB})
-    assert len(functions_in(drafts.tests)) == 4
+    assert len(functions_in(drafts.tests)) == 5
     assert drafts.blanks == []
     description = YAML(typ="safe").load(uncommented(drafts.description, "# prepare:"))["x-straybit"]
     assert description["callers"] == {"edge": {"get": "80/", "ports": [80]}}

@@ -22,13 +22,16 @@ MAX_SAVED_BYTES = 10**9
 """Every test saves the volumes, and pauses the stores meanwhile. Only a failed one needs that."""
 POLL_S = 0.3
 
+_PRIORITY = ("--cap-add=SYS_NICE", "--cpu-shares=262144")
+"""The agent must be quicker than the next commit of SQLite."""
+
 
 def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentProcess:
     """Start the agent on all that a copy can write to. It ends with the test."""
     disks = system.disks
     mounts = (mount for summary in copy.summaries() for mount in summary.mounts)
     volumes = sorted({mount.name for mount in mounts if mount.name and mount.is_writable})
-    arguments = [*CONFINEMENT, f"--mount=dst={SNAPSHOT},volume-nocopy"]
+    arguments = [*CONFINEMENT, *_PRIORITY, f"--mount=dst={SNAPSHOT},volume-nocopy"]
     arguments += [f"--mount=src={name},dst={VOLUMES}/{name},volume-nocopy" for name in volumes]
     arguments += ["--entrypoint=python3", disks.image, "-Pm", "straybit_faults.disk.update_agent"]
     return disks.agents.enter_context(closing(AgentProcess(arguments, disks.labels)))

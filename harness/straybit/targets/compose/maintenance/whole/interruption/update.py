@@ -49,6 +49,7 @@ class InterruptedUpdate(ApplicationChange):
         self._update = update
         self._explaining = partial(explaining, fault)
         self.nodes = update.nodes
+        self.migrates = update.migrates
         self._servers: set[str] = set()
         self._course: _Course | None = None
 
