@@ -7,7 +7,7 @@
     wording     the lines that a failure shows
 
 The other modules have one function for each cause, which takes facts and returns a `Cause`:
-`starts`, `stops`, `volumes`, `updates`, `callers`, `writes`, `backups` and `stores`.
+`starts`, `stops`, `volumes`, `updates`, `versions`, `callers`, `writes`, `backups` and `stores`.
 The code that has the evidence decides which of them applies.
 Nothing reads a sentence back, so any of them can be reworded.
 """

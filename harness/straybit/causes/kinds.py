@@ -10,6 +10,7 @@ class CauseKind(StrEnum):
 
     # A service stays down.
     NO_START_ON_OWN_DATA = "no-start-on-own-data"
+    OTHER_MAJOR_VERSION = "other-major-version"
     NO_RESTART_POLICY = "no-restart-policy"
     CLEAN_EXIT_IS_FINAL = "clean-exit-is-final"
     STARTS_BEFORE_OWNER = "starts-before-owner"
@@ -23,6 +24,7 @@ class CauseKind(StrEnum):
     RESTORE_LACKS_FILES = "restore-lacks-files"
 
     # An ordinary event loses old data.
+    MOUNT_CHANGED = "mount-changed"
     DATA_IN_NO_VOLUME = "data-in-no-volume"
     DATA_LEFT_BEHIND = "data-left-behind"
     DATA_LOCATION_CHANGED = "data-location-changed"

@@ -88,3 +88,19 @@ def wiped_at_start(service: str, statement: str) -> Cause:
         has_hit_own_data=True,
         remedy=Remedy("let it create only what is missing, as migrations do."),
     )
+
+
+def mount_changed(service: str, point: str, *, old: str, new: str) -> Cause:
+    """Return the cause for data that the next `up` leaves behind. `old` and `new` may be empty."""
+    old, new = old or "its own files", new or "no mount"
+    return Cause(
+        kind=CauseKind.MOUNT_CHANGED,
+        services=(service,),
+        subject=point,
+        evidence=f"{service} has {old} at {point}, and the next `up` gives it {new} there.",
+        has_hit_own_data=True,
+        remedy=Remedy(
+            "move the data before that `up`, or take the change back. "
+            "If a variable chooses that mount, set it as you do for `up`."
+        ),
+    )

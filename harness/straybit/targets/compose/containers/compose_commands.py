@@ -26,6 +26,7 @@ UP_TIMEOUT_S = 300.0
 """How long `up` may wait for health checks and jobs."""
 JOB_POLL_S = 0.2
 _LABEL = "straybit.update"
+_LASTING = ("always", "unless-stopped")
 
 
 class FailedJob(NamedTuple):
@@ -134,8 +135,11 @@ class ComposeCommands:
         for name in filter(services.is_down_on_purpose, names or services.names):
             services.expect_no_exit(name)
         if self._with_jobs and not error:
-            with waiting_for("the jobs to finish", JOB_S):
-                LIVE.wait_until(self._have_jobs_finished, JOB_S, every_s=JOB_POLL_S)
+            with waiting_for("the jobs to finish", UP_TIMEOUT_S):
+                LIVE.wait_until(self._have_all_finished, JOB_S, every_s=JOB_POLL_S)
+                LIVE.wait_until(
+                    lambda: not self.list_running_jobs(), UP_TIMEOUT_S, every_s=JOB_POLL_S
+                )
         return error
 
     def _try(self, call: ComposeCall) -> str:
@@ -151,11 +155,24 @@ class ComposeCommands:
         waiting = filter(services.is_down_on_purpose, services.names)
         return not any(services.status(name) in STARTED for name in waiting)
 
-    def _have_jobs_finished(self) -> bool:
-        jobs = (
-            one for name, one in self._copy.by_name().items() if name not in self._services.names
-        )
-        return not any(job.state in STARTED for job in jobs)
+    def _list_others(self) -> list[str]:
+        """Return the running containers that are not under test, and are not meant to stay up."""
+        settings = self._copy.model_with_profiles()["services"]
+        others = []
+        for name, summary in self._copy.by_name().items():
+            is_lasting = settings[service_of(name)].get("restart") in _LASTING
+            if summary.state in STARTED and not (name in self._services.names or is_lasting):
+                others.append(name)
+        return others
+
+    def _have_all_finished(self) -> bool:
+        """A service that is new may be a job, or may never end."""
+        return not self._list_others()
+
+    def list_running_jobs(self) -> list[str]:
+        """Return the jobs that have finished before, and are still running now."""
+        known = self._copy.first_version.with_jobs
+        return [name for name in self._list_others() if service_of(name) in known]
 
     def describe_failed_jobs(self) -> Iterator[str]:
         """Yield a clause for each job that has exited with an error."""

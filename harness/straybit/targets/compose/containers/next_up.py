@@ -33,6 +33,15 @@ class UpdateChoice:
 
 
 @dataclass(frozen=True, kw_only=True)
+class MountChange:
+    """What a service has at a `point`, such as `the volume shop_data`; empty for no mount."""
+
+    point: str
+    old: str
+    new: str
+
+
+@dataclass(frozen=True, kw_only=True)
 class ServiceChange:
     """A service that gets a new container. It has no `old_image` if it has had none so far.
 
@@ -43,13 +52,15 @@ class ServiceChange:
     old_image: str = ""
     new_image: str
     has_new_image: bool = False
+    mounts: Sequence[MountChange] = ()
     settings: Sequence[str] = ()
 
     def __str__(self) -> str:
         if not self.old_image:
             return f"starts {self.service} for the first time"
-        parts = list(self.settings[:MAX_NAMED_SETTINGS])
-        if more := len(self.settings) - len(parts):
+        settings = [*(f"another mount at {one.point}" for one in self.mounts), *self.settings]
+        parts = settings[:MAX_NAMED_SETTINGS]
+        if more := len(settings) - len(parts):
             parts.append(f"{more} more")
         if self.new_image != self.old_image:
             parts.insert(0, f"the image {self.new_image} instead of {self.old_image}")

@@ -8,6 +8,7 @@ from typing import Any
 
 from straybit.backends.containers.details import ContainerDetails, Mount
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.targets.compose.containers.next_up import MountChange
 from straybit.targets.compose.copying.engine_paths import is_name_of
 from straybit.targets.compose.copying.view.sockets import socket_points
 from straybit.targets.compose.description.links import Model
@@ -56,12 +57,26 @@ def mounts_as_created(
     return kept
 
 
-def list_changed_points(old: Model, new: Model) -> Iterator[str]:
-    """Yield each path at which two versions of a service have different mounts."""
+def list_changed_mounts(old: Model, new: Model, volumes: Model) -> Iterator[MountChange]:
+    """Yield each mount in which two versions of a service differ. Both have these `volumes`."""
     old_entries, new_entries = _by_point(old), _by_point(new)
     for point in sorted(old_entries.keys() | new_entries.keys()):
-        if old_entries.get(point) != new_entries.get(point):
-            yield point
+        before, after = old_entries.get(point), new_entries.get(point)
+        if before != after:
+            yield MountChange(
+                point=point, old=_describe(before, volumes), new=_describe(after, volumes)
+            )
+
+
+def _describe(entry: Model | None, volumes: Model) -> str:
+    if entry is None:
+        return ""
+    if entry["type"] == "bind":
+        return _unescaped(entry["source"])
+    if entry["type"] != "volume":
+        return f"a mount of the type {entry['type']}"
+    key = entry.get("source")
+    return f"the volume {volumes[key]['name']}" if key else "an anonymous volume"
 
 
 def _by_point(service: Model) -> dict[str, Model]:

@@ -45,13 +45,15 @@ class PendingChanges:
             old_image = name_image(self.versions.present, service)
             old_id = self._id_of(old_image)
         settings = self.versions.list_changed_settings(service)
-        if old_id == new_id and old_image == new_image and not settings:
+        mounts = self.versions.list_changed_mounts(service)
+        if old_id == new_id and old_image == new_image and not (settings or mounts):
             return None
         return ServiceChange(
             service=service,
             old_image=old_image,
             new_image=new_image,
             has_new_image=old_id != new_id,
+            mounts=tuple(mounts),
             settings=tuple(settings),
         )
 

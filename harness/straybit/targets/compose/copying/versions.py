@@ -15,11 +15,12 @@ from straybit.backends.containers.engine import Engine
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.next_up import MountChange
 from straybit.targets.compose.copying import created_settings
 from straybit.targets.compose.copying.config_hashes import Match, match_containers
 from straybit.targets.compose.copying.created_mounts import (
     VolumeKeys,
-    list_changed_points,
+    list_changed_mounts,
     mounts_as_created,
 )
 from straybit.targets.compose.copying.hooks import with_hooks
@@ -52,17 +53,20 @@ class Versions:
     first_services: tuple[str, ...]
     matches: Mapping[str, Match] = field(default_factory=dict)
 
-    def list_changed_settings(self, service: str) -> list[str]:
-        """Return a phrase for each setting of a service that the next `up` changes."""
-        match = self.matches.get(service, Match.UNKNOWN)
-        phrases = list(self._compare(service, is_same=match is Match.SAME))
-        return phrases or ([OTHER_SETTING] if match is Match.CHANGED else [])
-
-    def _compare(self, service: str, *, is_same: bool) -> Iterator[str]:
+    def list_changed_mounts(self, service: str) -> list[MountChange]:
+        """Return the mounts of a service that the next `up` changes."""
         old, new = self.present["services"][service], self.next["services"][service]
-        yield from (f"another mount at {point}" for point in list_changed_points(old, new))
-        if is_same:
-            return
+        return list(list_changed_mounts(old, new, self.next["volumes"]))
+
+    def list_changed_settings(self, service: str) -> list[str]:
+        """Return a phrase for each other setting of a service that the next `up` changes."""
+        match = self.matches.get(service, Match.UNKNOWN)
+        phrases = [] if match is Match.SAME else list(self._compare(service))
+        is_unexplained = match is Match.CHANGED and not self.list_changed_mounts(service)
+        return phrases or ([OTHER_SETTING] if is_unexplained else [])
+
+    def _compare(self, service: str) -> Iterator[str]:
+        old, new = self.present["services"][service], self.next["services"][service]
         variables = created_settings.list_changed_variables(old, new)
         yield from (f"another value of {name}" for name in variables)
         for key in sorted({*old, *new}.difference(_NOT_HASHED, ["volumes", "environment"])):

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from straybit.backends.containers.containers import service_of
 from straybit.causes.callers import blocked_call
+from straybit.causes.kinds import CauseKind
 from straybit.causes.records import Advice, Cause
 from straybit.chaos.checkers.culprits import DATA_RISKS, nodes_behind, stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
@@ -84,6 +85,22 @@ def explain_history(
 
     `upstreams` has the services behind each S3 endpoint.
     """
+    diagnoses = filter(None, (period.diagnosis for period in history.periods))
+    if decisive := [one for one in diagnoses if one.kind is CauseKind.OTHER_MAJOR_VERSION]:
+        yield from decisive  # without their store's data, its callers can only fail
+        return
+    yield from _explain_harm(
+        history, risks, _Software(processes, groups), upstreams, suggest_volumes
+    )
+
+
+def _explain_harm(
+    history: TrialHistory,
+    risks: Sequence[Risk],
+    everything: _Software,
+    upstreams: Mapping[str, Sequence[str]],
+    suggest_volumes: SuggestVolumes,
+) -> Iterator[Advice]:
     of_writes = history.write_trace.advice
     yield from filter(None, [history.write_trace.repeated_error])
     obstacles = [period.obstacle for period in history.periods if period.obstacle]
@@ -98,8 +115,7 @@ def explain_history(
     risks = [risk for risk in risks if not callers[risk]]
 
     if history.has_restore:
-        software = _Software(processes, groups, excluded=())
-        find_facts = partial(_backup_facts, software)
+        find_facts = partial(_backup_facts, everything)
         yield from explain_restore(history, risks, find_facts, suggest_volumes)
         return
 
@@ -112,7 +128,7 @@ def explain_history(
         if name in of_writes or (of_writes and not name):
             continue
         others = {service for service, owner in owners.items() if owner != name}
-        software = _Software(processes, groups, excluded=others)
+        software = _Software(everything.processes, everything.groups, excluded=others)
         diagnoses = _diagnoses_in(history, excluded=others if name else ())
         is_own = has_harmed_own_data(findings, name, own_risks)
         for part in diagnoses or _explain_store(findings, name, own_risks, software, upstreams):

@@ -49,6 +49,7 @@ from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.original_access import AccessGuard
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.evidence.changed_mounts import blame_changed_mounts
 from straybit.targets.compose.evidence.check_advice import DISK_CHECK
 from straybit.targets.compose.evidence.damage_memory import find_earlier_damage, remember_damage
 from straybit.targets.compose.evidence.log_notices import LogNotices
@@ -285,7 +286,7 @@ class ComposeSystem(InstrumentedSystem):
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
         """See InstrumentedSystem."""
         services = self._services
-        advice = explain_history(
+        advice: Iterable[Advice] = explain_history(
             history,
             risks,
             processes=services.processes,
@@ -293,6 +294,8 @@ class ComposeSystem(InstrumentedSystem):
             upstreams=self.backend.s3_endpoints.upstreams,
             suggest_volumes=self.backend.edits.suggest_volumes,
         )
+        if (copy := services.copy) and copy.version is not copy.first_version:
+            advice = blame_changed_mounts(advice, history, copy.next_up)
         return self.backend.edits.with_steps(advice, history.surveys)
 
     def find_update(self) -> PendingUpdate:

@@ -3,6 +3,7 @@
 import pytest
 
 from straybit.backends.containers.details import parse_details
+from straybit.targets.compose.containers.next_up import MountChange
 from straybit.targets.compose.copying.config_hashes import Match
 from straybit.targets.compose.copying.created_mounts import VolumeKeys, mounts_as_created
 from straybit.targets.compose.copying.created_settings import settings_as_created
@@ -118,11 +119,11 @@ def test_an_anonymous_volume_that_the_file_has_adopted_is_no_change():
 def changes_of(old, new, match):
     versions = Versions(
         present={"services": {"web": old}},
-        next={"services": {"web": new}},
+        next={"services": {"web": new}, "volumes": {"data": {"name": "shop_data"}}},
         first_services=("web",),
         matches={"web": match},
     )
-    return versions.list_changed_settings("web")
+    return [*versions.list_changed_mounts("web"), *versions.list_changed_settings("web")]
 
 
 def test_changes_are_named_without_their_values():
@@ -130,7 +131,7 @@ def test_changes_are_named_without_their_values():
     old = {"environment": {"PASSWORD": "old-one"}, "restart": "no"}
     new = {"environment": {"PASSWORD": "new-one"}, "restart": "always", "volumes": [DATA]}
     assert changes_of(old, new, Match.CHANGED) == [
-        "another mount at /data",
+        MountChange(point="/data", old="", new="the volume shop_data"),
         "another value of PASSWORD",
         "another `restart`",
     ]

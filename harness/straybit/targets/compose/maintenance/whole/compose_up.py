@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -23,6 +23,7 @@ from straybit.targets.compose.maintenance.advice import diagnose
 from straybit.targets.compose.maintenance.forced_stops import Stop
 from straybit.targets.compose.maintenance.left_behind import find_in_own_layer, find_left_behind
 from straybit.targets.compose.maintenance.whole.inquiry import Inquiry
+from straybit.targets.compose.maintenance.whole.store_upgrade import StoreUpgrade
 from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
 
@@ -48,6 +49,7 @@ class _WholeUp(ApplicationChange):
         self.migrates = version is not self._copy.version
         self._holders: dict[str, ContainerDetails] = {}
         self._in_layers: dict[str, list[DataFolder]] = {}
+        self._upgrades: list[StoreUpgrade] = []
         self._stops: list[Stop] = []
         self._up_s = 0.0
         self._error = ""
@@ -66,8 +68,20 @@ class _WholeUp(ApplicationChange):
             for name, details in self._holders.items():
                 point = save_points.get(name, "")
                 self._in_layers[name] = find_in_own_layer(services, name, details, save_point=point)
+            self._upgrades = list(self._find_upgrades())
             self._copy.use(self._version)
             self._replace_containers()
+
+    def _find_upgrades(self) -> Iterator[StoreUpgrade]:
+        services, copy = self._services, self._copy
+        is_forward = self.migrates and self._version is copy.next_version
+        changes = {one.service: one for one in copy.next_up.changes if one.has_new_image}
+        for name in self._holders if is_forward else ():
+            store, change = services.known_store(name), changes.get(service_of(name))
+            if store and change:
+                yield StoreUpgrade(
+                    services, self._system.disks, name=name, store=store, change=change
+                )
 
     @abstractmethod
     def _replace_containers(self) -> None:
@@ -97,6 +111,8 @@ class _WholeUp(ApplicationChange):
     def diagnose(self) -> Cause | None:
         """Data that is left behind is lost however cleanly its server has stopped."""
         with suppress(BackendError):  # advice must not change a verdict
+            if cause := next(filter(None, map(StoreUpgrade.explain, self._upgrades)), None):
+                return cause
             if self._holders:
                 disks = self._system.disks
                 left = find_left_behind(self._services, disks, self._holders, self._in_layers)
@@ -115,6 +131,13 @@ class _WholeUp(ApplicationChange):
     def experiment(self, history: TrialHistory) -> Cause | None:
         """See Examiner."""
         return Inquiry(self._system, self._copy, follows_depends_on=True).run(history)
+
+    def explain_doubt(self) -> str:
+        """A migration that is still running may yet lose data."""
+        with suppress(BackendError):
+            for job in self._compose.list_running_jobs() if self.migrates else ():
+                return f"the job {job} had not finished when the data was compared"
+        return ""
 
     def quote_log(self) -> str:
         """Return what has made `up` fail, such as a job."""
