@@ -35,8 +35,9 @@ def match_containers(
         _note_same(application.ask_compose(*_LIST_HASHES), containers, matches)
         if Match.UNKNOWN not in matches.values():
             return matches
+        with_old_images = _with_images_of(containers, model)
         # For `--hash`, some versions leave out the variables of an `env_file`.
-        _note_same(ask_about_model(model, *_LIST_HASHES), containers, matches)
+        _note_same(ask_about_model(with_old_images, *_LIST_HASHES), containers, matches)
         version = application.ask_compose("version", "--short").strip()
         for service, container in containers.items():
             is_same_version = container.config.labels.get(_VERSION) in ("", version)
@@ -44,6 +45,15 @@ def match_containers(
             if matches[service] is Match.UNKNOWN and is_same_version and is_comparable:
                 matches[service] = Match.CHANGED
     return matches
+
+
+def _with_images_of(containers: Mapping[str, ContainerDetails], model: Model) -> Model:
+    """The name of the image is part of the hash, but is no setting."""
+    services = dict(model["services"])
+    for name, container in containers.items():
+        if "image" in services[name]:
+            services[name] = {**services[name], "image": container.config.image}
+    return {**model, "services": services}
 
 
 def _note_same(
