@@ -90,13 +90,15 @@ class PageBaseline:
     first: PageAnswer
     second: PageAnswer
 
-    def describe_change(self, answer: PageAnswer) -> str:
+    def describe_change(self, answer: PageAnswer, *, compares_title: bool = True) -> str:
         """Return a phrase such as `status 502 instead of status 200`, or an empty string."""
         if answer.is_throttled:
             return ""
         before, again, now = self.first.traits(), self.second.traits(), answer.traits()
         if answer.status != self.first.status:
             del before["type"]  # 204 instead of 200 has none
+        if not compares_title:
+            del before["title"]
         for name in before:
             may_vary = name != "status" and before[name] != again[name]
             if now[name] not in (before[name], again[name]) and not may_vary:

@@ -10,7 +10,9 @@ from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.gaps import Gap
 from straybit.chaos.history.problems import Problem, ProblemKind
+from straybit.chaos.history.values import name_change
 from straybit.chaos.workload.recorder import describe_error
 from straybit.targets.compose.callers.answers import PageAnswer, PageBaseline
 from straybit.targets.compose.callers.pages import PageClient
@@ -32,6 +34,7 @@ class ServiceCheck:
     """Its `find_` methods are the three steps, in their order. They raise BackendError.
 
     `gaps` has a reason for each thing that it could not check.
+    `new_titles` has a gap for each page to which a new image has given another title.
     """
 
     def __init__(
@@ -40,12 +43,15 @@ class ServiceCheck:
         self.name = name
         self.settings = services.description.callers[service_of(name)]
         self.gaps: dict[str, None] = {}
+        self.new_titles: dict[Page, Gap] = {}
         self._services = services
         self._traffic = traffic
         self._client = pages
         self._health = ContainerHealth(services)
         self._proof = RequestProof()
         self._baselines: dict[Page, PageBaseline] = {}
+        self._baselines_by_image: dict[str, dict[Page, PageBaseline]] = {}
+        self._image = ""
         self._left_to_healthcheck: set[tuple[str, str]] = set()
         self.started_at = -math.inf
         """When the container had last started, at the last call of `find_absence`."""
@@ -75,6 +81,7 @@ class ServiceCheck:
             last_words = f'; its last log line: "{line}"' if line else ""
             return [Problem.down(name, services.describe_status(name, status) + last_words)]
         self.started_at = services.clock.from_unix(details.state.started_unix)
+        self._image = details.image
         if not self.is_telling and LIVE.now() < self.started_at + STEADY_S:
             return [Problem.down(name, f"has not kept running for {STEADY_S:g} s")]
         listening = listening_ports(services, name) if self.settings.ports else set()
@@ -97,13 +104,31 @@ class ServiceCheck:
             answer = self._client.get(self.name, page)
         except OSError as error:
             return f"GET {page.path} fails on {self.name}: {describe_error(error)}"
-        if baseline := self._baselines.get(page):
-            change = baseline.describe_change(answer)
+        if page in self._baselines:
+            change = self._describe_change(page, answer)
         else:
             change = f"status {answer.status}" if answer.is_failure else ""
             if answer.is_refusal and self._is_from_proxy(page, answer):
                 change = f"status {answer.status}, as if it had no route for {page}"
         return f"{self.name} answers GET {page.path} with {change}" if change else ""
+
+    def _describe_change(self, page: Page, answer: PageAnswer) -> str:
+        """Compare an answer with the baseline of the same image, if there is one.
+
+        Under a new image, another title may be a new wording, or the page of an installer.
+        Only the user can tell, so that is a gap.
+        """
+        if baseline := self._baselines_by_image.get(self._image, {}).get(page):
+            return baseline.describe_change(answer)
+        baseline = self._baselines[page]
+        if change := baseline.describe_change(answer, compares_title=False):
+            return change
+        self.new_titles.pop(page, None)
+        if change := baseline.describe_change(answer):
+            name = name_change(service_of(self.name), f"title:{page.path}")
+            sentence = f"With its new image, {self.name} answers GET {page.path} with {change}."
+            self.new_titles[page] = Gap(name, sentence)
+        return ""
 
     def _is_from_proxy(self, page: Page, answer: PageAnswer) -> bool:
         return not answer.is_throttled and self._client.is_from_proxy(self.name, page, answer)
@@ -126,6 +151,7 @@ class ServiceCheck:
                     continue
                 if not any(self._is_from_proxy(page, answer) for answer in answers):
                     self._baselines[page] = PageBaseline(*answers)
+        self._baselines_by_image[self._image] = self._baselines
         self._name_unchecked_sites()
         answers = [baseline.first for baseline in self._baselines.values()]
         if answers and all(answer.is_refusal for answer in answers):

@@ -18,6 +18,7 @@ from functools import cached_property, partial
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.errors import TargetError
+from straybit.chaos.gaps import Gap
 from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.visitor import APPLICATION, VISITOR
 from straybit.chaos.instruments import HealthProbe
@@ -285,6 +286,10 @@ class CallerWatch:
             links if description.callers else (),
             only_running=only_running,
         )
+
+    def list_new_titles(self) -> list[Gap]:
+        """Return a gap for each page to which a new image has given another title."""
+        return [gap for check in self._needed for gap in check.new_titles.values()]
 
     def describe_gaps(self) -> Iterator[str]:
         """Yield a sentence for each thing that some trials have not checked."""

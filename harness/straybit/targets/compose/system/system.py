@@ -318,7 +318,8 @@ class ComposeSystem(InstrumentedSystem):
     def find_gaps(self) -> Sequence[Gap]:
         """See InstrumentedSystem."""
         copy = self._services.copy
-        return [*self.backend.gaps, *(copy.find_view_gaps() if copy else ())]
+        view_gaps = copy.find_view_gaps() if copy else ()
+        return [*self.backend.gaps, *self.backend.callers.list_new_titles(), *view_gaps]
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem. Any service that talks to others may verify a checksum."""
