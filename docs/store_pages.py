@@ -212,6 +212,7 @@ def find_application_tests() -> Iterator[DraftedTest]:
     """Yield the tests that hit a store together with all other services."""
     needs = "a copy with a caller or a `restart` policy"
     yield DraftedTest(templates.NEXT_UPDATE_TEST, "the next `up`", needs)
+    yield DraftedTest(templates.KILLED_UPDATE_TEST, "the same, with its migration killed", needs)
     yield DraftedTest(templates.REBOOT_WITH_STORES_TEST, "`Reboot`", needs)
     yield DraftedTest(templates.ORDERLY_REBOOT_TEST, "`OrderlyReboot`", needs)
     yield DraftedTest(templates.WHOLE_DOWN_TEST, "`DownAndUp` of all services", needs)

@@ -14,7 +14,7 @@ CONNECT = {
     "postgres": "import psycopg; connect = lambda: psycopg.connect('host=db user=postgres', "
     "autocommit=True)",
     "sqlite": "import sqlite3; connect = lambda: sqlite3.connect('/files/app.db', "
-    "isolation_level=None)",
+    "isolation_level=None, timeout=0)",
 }
 MIGRATE = """
 import json, os, time
@@ -121,6 +121,12 @@ def test_transactions_of_sqlite_are_resumed(update):
     """The database is in WAL mode."""
     cluster = update("sqlite", "web", ATOMIC, LATER, first=["PRAGMA journal_mode = WAL", *FIRST])
     assert "straybit killed web after 1 commit to /files/app.db;" in result_of(cluster)
+
+
+def test_a_job_that_does_not_wait_for_the_lock_is_resumed(update):
+    """Its failure at straybit's lock is no failure of the update."""
+    cluster = update("sqlite", "job", ATOMIC, ["BEGIN EXCLUSIVE", *LATER[1:]])
+    assert "straybit killed job after 1 commit to /files/app.db" in result_of(cluster)
 
 
 def test_a_service_without_a_transaction_cannot_resume_on_sqlite(update):

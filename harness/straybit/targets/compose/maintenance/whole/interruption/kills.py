@@ -48,15 +48,20 @@ class SqlKill:
 
 @dataclass(frozen=True, kw_only=True)
 class SqliteKill:
-    """A kill after some `commits` to a database. It `is_late` if that is more than was planned."""
+    """A kill after some `commits` to a database. It `is_late` if that is more than was planned.
+
+    If the writer `had_failed` already, the lock that came before the kill may have ended it.
+    """
 
     service: str
     path: str
     commits: int
     is_late: bool
+    had_failed: bool = False
 
     def __str__(self) -> str:
-        return f"{self.service} after {count_of(self.commits, 'commit')} to {self.path}"
+        aside = " (it failed as soon as the database was locked)" if self.had_failed else ""
+        return f"{self.service} after {count_of(self.commits, 'commit')} to {self.path}{aside}"
 
 
 Kill = SqlKill | SqliteKill

@@ -86,18 +86,30 @@ class Migrators:
 
     def find_running(self) -> set[str]:
         """Return the services of which a container or a hook runs."""
-        return set(self._find_started().values()) & self.services
+        return set(self._find_containers(STARTED).values()) & self.services
 
-    def _find_started(self) -> dict[str, str]:
-        """Return the service of each started container and hook, by its id."""
+    def find_failed(self) -> set[str]:
+        """Return the services of which a container or a hook has failed since the last `up`."""
+        failed = set()
+        for id, service in self._find_containers(["exited"]).items():
+            details = self._copy.inspect(id)
+            if details and details.state.exit_code:
+                started_at = self._containers.clock.from_unix(details.state.started_unix)
+                if started_at > self._since:
+                    failed.add(service)
+        return failed & self.services
+
+    def _find_containers(self, states: Collection[str]) -> dict[str, str]:
+        """Return the service of each container and hook in some states, by its id."""
         copy = self._copy
-        started = (summary for summary in copy.members() if summary.state in STARTED)
-        return {one.id: copy.service_in(one) or service_of_hook(one) for one in started}
+        summaries = (summary for summary in copy.members() if summary.state in states)
+        return {one.id: copy.service_in(one) or service_of_hook(one) for one in summaries}
 
     def kill(self, services: Collection[str]) -> None:
         """Send SIGKILL to the containers and hooks of services. No restart policy undoes that."""
         containers = self._containers
-        ids = {id for id, service in self._find_started().items() if service in services}
+        started = self._find_containers(STARTED)
+        ids = {id for id, service in started.items() if service in services}
         names = [name for name in containers.names if containers.id_of(name) in ids]
         for id in ids.difference(map(containers.id_of, names)):
             with suppress(EngineError):  # it may have exited already

@@ -67,11 +67,10 @@ class SqliteTrigger:
             if commits is None:
                 return
             path = commits.path
-            writers = sorted(self._migrators.find_running().intersection(self._migrators_in(path)))
-            if commits.since_schema_change or all(map(self._migrators.is_starting, writers)):
-                if writers:
-                    on_kill(self._kill(writers, path, point, is_starting=path in starting))
-                self.count()
+            running = self._migrators.find_running().intersection(self._migrators_in(path))
+            if commits.since_schema_change or all(map(self._migrators.is_starting, running)):
+                if kill := self._kill(running, path, point, is_starting=path in starting):
+                    on_kill(kill)
             else:  # those were the writes of an application that works
                 starting.remove(path)
                 self._agent.do(protocol.SetLimit(commits=point.commits, starting=starting))
@@ -87,15 +86,25 @@ class SqliteTrigger:
     def _has_only_migrators(self, path: str) -> bool:
         return self._migrators.services.issuperset(self._points[_volume_of(path)])
 
-    def _kill(self, writers: list[str], path: str, point: KillPoint, *, is_starting: bool) -> Kill:
-        self._migrators.kill(writers)
+    def _kill(
+        self, running: set[str], path: str, point: KillPoint, *, is_starting: bool
+    ) -> SqliteKill | None:
+        """Kill the writers, and release the database. Return None if they had finished.
+
+        A program that does not wait for a lock fails at once, which leaves the same data.
+        """
+        self._migrators.kill(running)
         commits = next(one for one in self.count() if one.path == path)
         count = commits.count if is_starting else commits.since_schema_change
+        failed = self._migrators.find_failed().intersection(self._migrators_in(path))
+        if not (writers := sorted(running or failed)):
+            return None
         return SqliteKill(
             service=" and ".join(writers),
             path=self.locate(path, writers[0])[1],
             commits=count,
             is_late=count > point.commits,
+            had_failed=not running,
         )
 
 
