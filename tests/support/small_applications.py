@@ -3,6 +3,7 @@
 import pytest
 
 from straybit import TrialFailed
+from straybit.causes.wording import describe_advice
 from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.trial.acceptance import advise
 from straybit.report.suite.lanes import notes_on_data
@@ -83,7 +84,8 @@ def failure_of(cluster, fault):
 
 def with_advice(cluster, failure):
     """Return the message of a failure, as a test shows it."""
-    return "\n".join([str(failure), *advise(failure, cluster._site.system, ())])
+    advice = advise(failure, cluster._site.system, ())
+    return "\n".join([str(failure), *describe_advice(advice)])
 
 
 def gaps_of(cluster):

@@ -44,6 +44,7 @@ _AS_STORES_SEE_IT = {
     "DownAndUp": "Restart",
     "Update": "Restart",
     "NextUpdate": "Restart",
+    "KilledUpdate": "Restart",
     "Rollback": "Restart",
     "OrderlyReboot": "Restart",
     "Reboot": "PowerLoss",
