@@ -54,4 +54,4 @@ def test_a_step_loads_a_bounded_share(new_bag):
 def test_large_cells_come_in_small_batches(length, largest):
     """Only the first batch is asked for without knowing their size."""
     batches = fetch_batches(lambda count: [("a" * length,)] * count)
-    assert max(len(next(batches)) for _ in range(15)) == largest
+    assert max(len(next(batches)[0]) for _ in range(15)) == largest

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 import msgspec
 
 from straybit.chaos.history.survey import Dataset
 from straybit.stores.own_data.expiry import names_expiry
-from straybit.stores.own_data.values.tables import Cell, Column, Row, TableRows, fetch_batches
+from straybit.stores.own_data.values.tables import Batch, Cell, Column, TableRows, fetch_batches
 from straybit.stores.postgres.contents import find_sql_name, name_table
 from straybit.stores.sql import SqlResult
 
@@ -37,13 +37,15 @@ SELECT pg_relation_size(c.oid) / current_setting('block_size')::int,
 """
 # The last range has no end, since the table may have grown.
 _BUNDLES = """
-SELECT bundle FROM generate_series(0, {pages}, {step}) AS straybit_range (straybit_page), LATERAL (
-    SELECT string_agg({cells}, ',') AS bundle FROM ONLY {table}
+SELECT bundles.*
+FROM generate_series(0, {pages}, {step}) AS straybit_range (straybit_page), LATERAL (
+    SELECT {arrays} FROM ONLY {table}
     WHERE ctid >= format('(%s,0)', straybit_page)::tid AND ctid < format('(%s,0)',
         CASE WHEN straybit_page + {step} > {pages} THEN 4294967295 ELSE straybit_page + {step} END
-    )::tid
-) AS bundles WHERE bundle IS NOT NULL
+    )::tid HAVING count(*) > 0
+) AS bundles
 """
+_DECLARE = "BEGIN; DECLARE straybit NO SCROLL CURSOR FOR"
 _AS_TEXT = {
     "bool": "{}::int::text",
     "bytea": "encode({}, 'hex')",
@@ -66,6 +68,16 @@ class _Column(NamedTuple):
     is_reference: bool
 
     @property
+    def declared(self) -> Column:
+        return Column(self.name, self.is_generated, self.is_reference, self.category == _TIMES)
+
+    def decode(self, cells: Sequence[Cell]) -> Sequence[Cell]:
+        """Undo `as_text` for binary cells."""
+        if self.type_name != "bytea":
+            return cells
+        return [bytes.fromhex(str(cell or "")) for cell in cells]
+
+    @property
     def as_text(self) -> str:
         if self.category == _TIMES and not names_expiry(self.name):
             return f"CASE WHEN {self.sql_name} IS NOT NULL THEN '1' END"
@@ -75,31 +87,35 @@ class _Column(NamedTuple):
 
 
 def open_rows(ask: _Ask, dataset: Dataset) -> TableRows:
-    """Begin a transaction that reads a table. The caller ends it."""
+    """Return what reads a table in a transaction. The caller ends that."""
     table = find_sql_name(ask, dataset)
     columns = [_Column(*row) for row in ask(_COLUMNS.format(table=name_table(dataset))).rows]
-    binary = [index for index, column in enumerate(columns) if column.type_name == "bytea"]
-    # The client parses one JSON array several times as fast as the same cells.
-    cells = f"to_json(ARRAY[{', '.join(column.as_text for column in columns)}]::text[])::text"
     ((pages, can_bundle),) = ask(_STORAGE.format(table=name_table(dataset))).rows
-    query = f"SELECT {cells} FROM ONLY {table}"
-    if can_bundle:
-        query = _BUNDLES.format(cells=cells, table=table, pages=pages, step=BUNDLE_PAGES)
     ask("SET statement_timeout = 0")  # the client has a time limit
     (writes,) = ask(f"SELECT count(*), sum(xmin::text::bigint) FROM ONLY {table}").rows
-    ask(f"BEGIN; DECLARE straybit NO SCROLL CURSOR FOR {query}")
 
-    def fetch(count: int) -> Sequence[Row]:
-        fetched = ask(f"FETCH {1 if can_bundle else count} FROM straybit").rows
-        arrays = ",".join(array for (array,) in fetched)
-        rows: list[list[Cell]] = _DECODER.decode(f"[{arrays}]")
-        for index in binary:
-            for row in rows:
-                row[index] = bytes.fromhex(str(row[index] or ""))
-        return rows
+    if can_bundle:
+        batches = _fetch_bundles(ask, table, columns, pages=pages)
+    else:
+        batches = _fetch_rows(ask, table, columns)
+    return TableRows(
+        columns=[column.declared for column in columns],
+        batches=(list(map(_Column.decode, columns, batch)) for batch in batches),
+        version=(*columns, *writes),
+    )
 
-    declared = [
-        Column(one.name, one.is_generated, one.is_reference, one.category == _TIMES)
-        for one in columns
-    ]
-    return TableRows(declared, fetch_batches(fetch), version=(*columns, *writes))
+
+def _fetch_bundles(
+    ask: _Ask, table: str, columns: Sequence[_Column], *, pages: int
+) -> Iterator[Batch]:
+    arrays = ", ".join(f"to_json(array_agg({column.as_text}))::text" for column in columns)
+    query = _BUNDLES.format(arrays=arrays, table=table, pages=pages, step=BUNDLE_PAGES)
+    ask(f"{_DECLARE} {query}")
+    while bundles := ask("FETCH 1 FROM straybit").rows:
+        yield list(map(_DECODER.decode, bundles[0]))
+
+
+def _fetch_rows(ask: _Ask, table: str, columns: Sequence[_Column]) -> Iterator[Batch]:
+    cells = ", ".join(column.as_text for column in columns)
+    ask(f"{_DECLARE} SELECT {cells} FROM ONLY {table}")
+    return fetch_batches(lambda count: ask(f"FETCH {count} FROM straybit").rows)

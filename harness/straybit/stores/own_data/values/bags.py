@@ -20,7 +20,7 @@ from tempfile import SpooledTemporaryFile
 from typing import NamedTuple
 
 SLICES = 1_024
-RUN_LENGTH = 32_768
+RUN_LENGTH = 65_536
 MAX_LOADED = 500_000
 """How many digests an operation loads at a time."""
 MAX_MEMORY_BYTES = 16 * 10**6

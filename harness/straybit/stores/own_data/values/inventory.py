@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import statistics
 from array import array
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import filterfalse
@@ -33,7 +33,7 @@ from straybit.stores.own_data.values.roles import (
     names_own_time,
     names_version,
 )
-from straybit.stores.own_data.values.tables import Column, Database, Row, Table, TableRows
+from straybit.stores.own_data.values.tables import Batch, Column, Database, Row, Table, TableRows
 
 SAMPLE_VALUES = 200
 """How many values of a column decide its role."""
@@ -191,18 +191,18 @@ class _TableReading:
         self._expiries = [index for index, one in enumerate(columns) if names_expiry(one.name)]
         self._horizon = datetime.fromtimestamp(now_unix + HORIZON_S, UTC)
 
-    def add(self, rows: Sequence[Row]) -> None:
+    def add(self, batch: Batch) -> None:
         if self._setting_names:
-            rows = list(filterfalse(self._is_version, rows))
-        texts = [list_texts(cells) for cells in zip(*rows, strict=True)]
+            batch = _without_rows(batch, self._is_version)
+        texts = list(map(list_texts, batch))
         has_workload = any(_find_workload("".join(column)) for column in texts)
         if has_workload:
-            rows = list(filterfalse(_is_of_workload, rows))
-            texts = [list_texts(cells) for cells in zip(*rows, strict=True)]
-        self._rows += len(rows)
+            batch = _without_rows(batch, _is_of_workload)
+            texts = list(map(list_texts, batch))
+        self._rows += len(batch[0]) if batch else 0
         if self._expiries:
-            self._expiring += sum(map(self._is_expiring, rows))
-        for column, own in zip(self._columns, texts, strict=bool(rows)):
+            self._expiring += sum(map(self._is_expiring, zip(*batch, strict=True)))
+        for column, own in zip(self._columns, texts, strict=bool(batch)):
             column.add(own, has_workload=has_workload)
 
     def _is_version(self, row: Row) -> bool:
@@ -227,6 +227,11 @@ class _TableReading:
                     replace(values, role=Role.BOOKKEEPING) if self._is_record else values
                 )
         return by_address
+
+
+def _without_rows(batch: Batch, is_unwanted: Callable[[Row], bool]) -> Batch:
+    rows = filterfalse(is_unwanted, zip(*batch, strict=True))
+    return list(zip(*rows, strict=True))
 
 
 def _is_of_workload(row: Row) -> bool:

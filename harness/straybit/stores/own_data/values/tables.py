@@ -17,6 +17,8 @@ BATCH_BYTES = 4 * 10**6
 
 Cell = str | bytes | int | float | None
 Row = Sequence[Cell]
+Batch = Sequence[Sequence[Cell]]
+"""Some rows, as the cells of each column."""
 
 
 class Database(NamedTuple):
@@ -58,7 +60,7 @@ class TableRows(NamedTuple):
     """All rows of a table. The `batches` can be read once, and raise OSError."""
 
     columns: Sequence[Column]
-    batches: Iterable[Sequence[Row]]
+    batches: Iterable[Batch]
     version: Hashable = None
     """A value that changes with each write, if the store has one. It need not outlast an update."""
 
@@ -71,11 +73,11 @@ class ValueReader(DatasetReader):
         """Return what streams a whole table during a block. Raises as `read_dataset` does."""
 
 
-def fetch_batches(fetch: Callable[[int], Sequence[Row]]) -> Iterator[Sequence[Row]]:
+def fetch_batches(fetch: Callable[[int], Sequence[Row]]) -> Iterator[Batch]:
     """Yield batches of rows until there are none. `fetch` returns up to some number of them."""
     count = FIRST_BATCH_ROWS
     while rows := fetch(count):
-        yield rows
+        yield list(zip(*rows, strict=True))
         sample = rows[:: max(1, len(rows) // FIRST_BATCH_ROWS)]
         row_bytes = sum(map(_measure, sample)) // len(sample)
         count = max(1, min(2 * count, MAX_BATCH_ROWS, BATCH_BYTES // (row_bytes + 1)))
