@@ -67,7 +67,8 @@ def test_only_a_dropped_column_needs_acceptance(running):
 
 
 def test_values_are_followed_into_a_new_store(running):
-    """No description has its login."""
+    """No description has its login. A file in no volume is named as after any new container."""
+    running.run("docker compose exec -T web sh -c 'mkdir /uploads; echo an upload >/uploads/a.txt'")
     web = notes(MOVE_TO_POSTGRES, depends_on={"db": {"condition": "service_healthy"}})
     db = {**POSTGRES, "volumes": ["rows:/var/lib/postgresql"]}
     write(running, {"web": web, "db": db}, volumes=["data", "rows"])
@@ -75,3 +76,4 @@ def test_values_are_followed_into_a_new_store(running):
     assert statuses == ["failed"], output
     loss = "1 of the 3 values in its column text, and 1 of the 3 values in its column colour"
     assert f"your table /data/notes.db:notes in web has lost {loss}" in output
+    assert "web keeps data in /uploads, which is in no volume" in output

@@ -54,6 +54,8 @@ class DatasetHarm:
     """Whether it only lacks an explanation. With an `excuse`, the test then has no verdict."""
     names: tuple[str, ...] = ()
     """Those with which `accept_gaps` accepts it, if an update has done it."""
+    exemption: str = ""
+    """What `exempt` needs for it, if that is not its name."""
 
     def __str__(self) -> str:
         return f"your {self.dataset.kind} {self.dataset.name} {self.predicate}"
@@ -114,6 +116,7 @@ def _harm_of_update(loss: UpdateLoss, check: OwnDataCheck) -> DatasetHarm:
         place=loss.place,
         is_unexplained=True,
         names=loss.names,
+        exemption=loss.exemption,
     )
 
 

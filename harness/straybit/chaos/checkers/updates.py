@@ -28,6 +28,8 @@ class UpdateLoss:
     predicate: str
     names: tuple[str, ...] = ()
     """Those with which `accept_gaps` accepts it."""
+    exemption: str = ""
+    """For a whole database, what `exempt` needs instead."""
     excuse: str = ""
     place: Place | None = None
     """Where the dataset is or was, if that does not survive."""
@@ -87,9 +89,14 @@ class _Rules:
             predicate = f"has started empty{beside}, and has lost {lost}"
         else:
             return []
-        predicate = self._where + predicate
-        excuse = "" if place else self._why_unproven
-        return [UpdateLoss(dataset=dataset, predicate=predicate, excuse=excuse, place=place)]
+        loss = UpdateLoss(
+            dataset=dataset,
+            predicate=self._where + predicate,
+            exemption=database.name if self.check.service else f"{database.name}.*",
+            excuse="" if place else self._why_unproven,
+            place=place,
+        )
+        return [loss]
 
     def judge_columns(self) -> Iterator[UpdateLoss]:
         """Yield for each table its proven losses, and then the columns that only the user knows."""

@@ -7,11 +7,13 @@ from migrations import DATABASE, Application, add_notes, migrate_notes
 from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.own_data import judge_own_data
 from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.gaps import find_unread, require_no_gaps
-from straybit.chaos.history.own_data import OwnDataCheck
+from straybit.chaos.history.own_data import OwnDataCheck, UpdateCheck
+from straybit.chaos.history.values import DatabaseValues
 from straybit.report.suite.amounts import DataAmounts
-from straybit.targets.compose.evidence.own_data_advice import explain_application
+from straybit.targets.compose.evidence.own_data_advice import explain_application, suggest_exemption
 from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
 
 from ..histories import outage_history
@@ -79,3 +81,12 @@ def test_a_failure_has_the_line_that_accepts_it_and_the_gaps(web):
         "If the update is meant to do that, write in x-straybit:",
         f"    accept_gaps: [service:proxy, {NOTES}.body, {NOTES}.stars]",
     ]
+
+
+def test_a_store_that_starts_empty_fails_and_has_no_name_to_accept():
+    """Only `exempt` leaves it out, with a pattern for its tables."""
+    database = DatabaseValues(name="shop", compared=5, is_emptied=True)
+    check = OwnDataCheck(store="db", item="value", update=UpdateCheck(databases=(database,)))
+    (harm,) = judge_own_data(check, outage_history())
+    assert (harm.excuse, harm.names) == ("", ())
+    assert list(suggest_exemption([harm], check))[-1] == '    exempt: ["shop.*"]'

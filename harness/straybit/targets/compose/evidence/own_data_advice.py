@@ -171,11 +171,15 @@ def _folder_of(dataset: Dataset) -> str:
 
 def _describe_exemption(harms: Sequence[DatasetHarm], key: str, service: str = "") -> Iterator[str]:
     losses = (harm for harm in harms if harm.risk is not Risk.WRONG_DATA)
-    names = (_path_of(harm.dataset) if harm.place else harm.dataset.name for harm in losses)
+    names = map(_name_for_exemption, losses)
     if lost := list(dict.fromkeys(names)):
         yield f"If that data of yours may be lost, like a cache, add to {key}:"
         line = f"exempt: {_as_list(lost[:MAX_LINES])}"
         yield f"    {service}: {{{line}}}" if service else f"    {line}"
+
+
+def _name_for_exemption(harm: DatasetHarm) -> str:
+    return harm.exemption or (_path_of(harm.dataset) if harm.place else harm.dataset.name)
 
 
 def _as_list(texts: Sequence[str]) -> str:
