@@ -1,6 +1,7 @@
 """The rehearsal of the next `up`, as a user runs it. Docker alone is the witness."""
 
 import json
+import re
 
 import pytest
 from drafting import with_images
@@ -32,10 +33,15 @@ run("create table if not exists notes (text)")
 schema = int(os.environ["SCHEMA"])
 assert run("pragma user_version")[0][0] <= schema, "the database is too new"
 run(f"pragma user_version = {{schema}}")
+table = os.environ.get("TABLE", "notes")
+if table != "notes":
+    run(f"create table if not exists {{table}} as select * from notes")
+    run("drop table notes")
 def answer(request):
     if text := urllib.parse.unquote(request.path[1:]):
-        run("insert into notes values (?)", text)
-    return "<br>".join(text for text, in run("select text from notes"))
+        run(f"insert into {{table}} values (?)", text)
+    texts = [text for text, in run(f"select text from {{table}}")]
+    return len(texts) if "COUNTS" in os.environ else "<br>".join(texts)
 {SERVE}"""
 GET = "import urllib.request as u; print(u.urlopen('http://127.0.0.1:8000/{}').read().decode())"
 HEALTHY = {"test": "bash -c '</dev/tcp/127.0.0.1/8000'", "interval": "0.5s", "retries": 100}
@@ -128,7 +134,7 @@ def test_the_way_back_is_a_fact_unless_it_is_required(project, build):
         project, "test_update or test_way_back", f"--straybit-update-to=web={build('2', SCHEMA=2)}"
     )
     assert statuses == ["passed", "failed"], output
-    assert "You cannot go back" in output
+    assert re.search("You cannot go back: [^.]*the database is too new", output), output
     assert "Take a backup first" in output
 
     write(project, {"web": notes(old, environment={"COLOUR": "blue"})})
@@ -136,6 +142,20 @@ def test_the_way_back_is_a_fact_unless_it_is_required(project, build):
     assert statuses == ["passed"], output
     assert "gives web another value of COLOUR" in output
     assert "You can go back" in output
+
+
+def test_an_old_image_that_starts_beside_moved_data_is_no_way_back(project, build):
+    """It makes its old table again, and its page shows no value that could be missed."""
+    write(project, {"web": notes(build("latest", COUNTS=1))})
+    project.run("docker compose up --wait")
+    assert shown(project, "a-first-note") == "1"
+    build("latest", COUNTS=1, TABLE="posts")
+
+    output, statuses = run(project, "test_update")
+
+    assert statuses == ["passed"], output
+    assert "It is not shown that you can go back" in output
+    assert "has taken data out of /data/notes.db:notes" in output
 
 
 def test_a_volume_that_was_renamed_is_named(project, build):
@@ -191,7 +211,7 @@ def test_the_base_of_a_pull_request_is_started_used_and_updated(project):
     ("settings", "cause"),
     [
         ({}, "which has started empty in /var/lib/postgresql/18/docker, and ignores the data"),
-        ({"PGDATA": "/var/lib/postgresql/data"}, "which does not start on the data"),
+        ({"PGDATA": "/var/lib/postgresql/15/main"}, "which does not start on the data"),
     ],
     ids=["ignores", "refuses"],
 )

@@ -33,4 +33,5 @@ class Rollback(msgspec.Struct, frozen=True, tag=True):
     def bind(self, site: Site) -> list[Fault]:
         """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
         change = site.maintenance.rollback(repr(self))
-        return [ApplicationOutage(self, change, "going back to the old images", is_race=True)]
+        is_race = len(change.nodes) > 1  # a service that starts alone has no reason to exit
+        return [ApplicationOutage(self, change, "going back to the old images", is_race=is_race)]
