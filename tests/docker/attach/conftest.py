@@ -174,7 +174,7 @@ class Trio(App):
                     application, Description(), lambda _: "", say=print, show_progress=print
                 )
             )
-            self._host = ComposeHost(session.services, session.proxies.server, 0)
+            self._host = ComposeHost(session.services, session.proxies.server, seed=0)
             self._host.recognise()
         return self._host
 

@@ -15,9 +15,10 @@ from straybit.chaos.checkers.table import why_unconfirmed
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal import records
 from straybit.outcome import Outcome
+from straybit.quoting.phrases import join_phrases
 from straybit.report.console.harm import after_faults, summarize_harm
 from straybit.report.facts import seconds
-from straybit.report.suite.wording import join_phrases, name_faults
+from straybit.report.suite.wording import name_faults
 
 
 class Account(msgspec.Struct, frozen=True, kw_only=True):

@@ -18,8 +18,9 @@ from straybit.chaos.checkers.keys.logs import hot_key_logs
 from straybit.chaos.history.visitor import APPLICATION
 from straybit.journal.data_checks import DataCheck
 from straybit.quoting.excerpts import one_line
+from straybit.quoting.phrases import join_phrases
 from straybit.report.suite.amounts import DataAmounts
-from straybit.report.suite.wording import in_stores, join_phrases, name_faults
+from straybit.report.suite.wording import in_stores, name_faults
 
 _OF_CALLERS = {
     Risk.NO_FAILOVER: "another node took over, but {} did not follow in time",

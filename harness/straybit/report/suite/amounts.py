@@ -8,7 +8,8 @@ from dataclasses import dataclass
 
 from straybit.chaos.checkers.messages.wording import count_of
 from straybit.journal.data_checks import DataCheck, LaneKind
-from straybit.report.suite.wording import in_stores, join_phrases
+from straybit.quoting.phrases import join_phrases
+from straybit.report.suite.wording import in_stores
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from straybit.journal.data_checks import DataCheck, IsolationCase, IsolationCheck
-from straybit.report.suite.wording import join_phrases
+from straybit.quoting.phrases import join_phrases
 
 
 def list_anomalies(checks: Iterable[DataCheck]) -> list[tuple[IsolationCheck, IsolationCase]]:

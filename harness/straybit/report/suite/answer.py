@@ -13,12 +13,12 @@ from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import Explanation, Finding, SuiteTest
 from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
+from straybit.quoting.phrases import join_phrases
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.storm.summary import checks_of
 from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.cells import INTACT
 from straybit.report.suite.saving_steps import TITLE, describe_steps, merge_unsaved
-from straybit.report.suite.wording import join_phrases
 
 NEEDS_BACKUP = "Needs a backup"
 WITH_CAVEAT = "Passed, with a caveat"

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.journal.records import Trial
+from straybit.quoting.phrases import join_phrases
 from straybit.report.facts import seconds
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 from straybit_faults.wire import Direction
@@ -54,11 +55,6 @@ def _took_turns(periods: Sequence[FaultPeriod]) -> bool:
     pairs = itertools.pairwise(periods)
     are_apart = all(one.ended is not None and one.ended < later.began for one, later in pairs)
     return are_apart and len({period.services for period in periods}) > 1
-
-
-def join_phrases(phrases: Sequence[str]) -> str:
-    """Return `a, b and c`."""
-    return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
 
 
 def in_stores(stores: Iterable[str]) -> str:

@@ -32,7 +32,11 @@ from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.description import Description
-from straybit.targets.compose.evidence.s3_endpoints import find_endpoints, remove_bucket
+from straybit.targets.compose.evidence.s3_endpoints import (
+    find_endpoints,
+    no_endpoints,
+    remove_bucket,
+)
 from straybit.targets.compose.session import (
     ProxiedApplication,
     behind_proxies,
@@ -44,7 +48,7 @@ from straybit.targets.compose.store_drivers.regressions import describe_regressi
 from straybit.targets.compose.system.first_try import check_text, try_description
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.nodes import compose_system
-from straybit.targets.compose.system.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem, SystemSetup
 from straybit.targets.compose.system.traffic_answers import FailedCommand, describe_failure
 from straybit_faults.client import ProxyError
 
@@ -126,33 +130,35 @@ def start_compose(
             copies=starters if is_on_copy else None,
         ) as session:
             session.services.covers_replicas = True
-            host = ComposeHost(session.services, session.proxies.server, seed)
-            host.untested = untested
-            if disks := session.disks:
-                disks.save_points = host.save_points
-
-            with ExitStack() as variables, _own_data(host, session) as removal:
+            with (
+                ExitStack() as variables,
+                _open_host(session, seed, untested) as host,
+                ExitStack() as removal,
+            ):
+                removal.callback(_remove_bucket, host, session)
+                if session.disks:
+                    session.disks.save_points = host.save_points
                 session.services.list_processes()  # some stores get longer to start
                 with _blaming_regressions(host):
                     try_description(host, skips_blanks=skips_blanks)
                     for store in host.driven:
-                        store.is_temporary = session.is_temporary
                         removal.callback(_remove_keys, host, store, session)
                     variables.enter_context(
                         prepared(session.services, description.commands["prepare"])
                     )
+                    setup = SystemSetup(
+                        has_own_function=target.traffic is not None,
+                        found_as=os.path.relpath(file) if target.traffic is None else "",
+                        disks=session.disks,
+                        guard=guard,
+                        is_temporary=session.is_temporary,
+                        is_only_for_disaster=is_only_for_disaster,
+                    )
                     system = session.repeat_if_excused(
-                        partial(_learn, host, target, application.folder, guard)
+                        partial(_learn, host, setup, target, application.folder, guard)
                     )
                 session.services.list_processes()
-                if target.traffic is None:
-                    system.found_as = os.path.relpath(file)
-                else:
-                    system.checks = ()  # the function can report any name
                 session.proxies.check_outside()
-                system.copy_disks = disks
-                system.is_temporary = session.is_temporary
-                system.is_only_for_disaster = is_only_for_disaster
                 _share_seed(session, starters, described)
                 if not session.may_keep_data():
                     removal.pop_all()  # deleting each object is slow
@@ -192,12 +198,15 @@ def _share_seed(
 
 
 def _learn(
-    host: ComposeHost, target: Compose, folder: Path, guard: OriginalGuard | None
+    host: ComposeHost,
+    setup: SystemSetup,
+    target: Compose,
+    folder: Path,
+    guard: OriginalGuard | None,
 ) -> ComposeSystem:
     """Return the system, after it has recorded its baseline."""
     send = _sender(target, host.services, folder)
-    system = compose_system(host, send and guarded(send, guard))
-    system.guard = guard
+    system = compose_system(host, send and guarded(send, guard), setup)
     system.learn()
     return system
 
@@ -212,17 +221,27 @@ def _require_file(target: Compose) -> Path:
 
 
 @contextmanager
-def _own_data(host: ComposeHost, session: ProxiedApplication) -> Iterator[ExitStack]:
-    """Add the application's S3 endpoints and stores to `host`. The stack removes our data."""
-    with ExitStack() as clients, ExitStack() as removal:
-        endpoints = clients.enter_context(closing(host.s3_endpoints))
-        for endpoint in find_endpoints(host.services):
+def _open_host(
+    session: ProxiedApplication, seed: int, untested: Mapping[str, str]
+) -> Iterator[ComposeHost]:
+    """Yield the backend, with the clients of the application's S3 endpoints and stores."""
+    services = session.services
+    with ExitStack() as clients:
+        endpoints = clients.enter_context(closing(no_endpoints()))
+        for endpoint in find_endpoints(services):
             endpoints.add(endpoint)
-        for name, settings in host.services.description.stores.items():
-            store = DrivenStore(host.services, name, settings)
-            host.driven.append(clients.enter_context(closing(store)))
-        removal.callback(_remove_bucket, host, session)
-        yield removal
+        stores = []
+        for name, settings in services.description.stores.items():
+            store = DrivenStore(services, name, settings, is_temporary=session.is_temporary)
+            stores.append(clients.enter_context(closing(store)))
+        yield ComposeHost(
+            services,
+            session.proxies.server,
+            seed=seed,
+            s3_endpoints=endpoints,
+            stores=stores,
+            untested=untested,
+        )
 
 
 def _remove_bucket(host: ComposeHost, session: ProxiedApplication) -> None:

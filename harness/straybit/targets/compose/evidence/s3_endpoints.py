@@ -17,6 +17,11 @@ from straybit.targets.compose.network.traffic import TEST, link_name
 from straybit_faults.proxy.address import format_address
 
 
+def no_endpoints() -> S3Endpoints:
+    """Return an empty set of endpoints, which tells a test how to describe one. Close it."""
+    return S3Endpoints("add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit")
+
+
 def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
     """Yield the endpoint of each such service. Raises TargetError and BackendError."""
     if services.description.s3 and not isinstance(services.proxies, Attachment):

@@ -37,7 +37,7 @@ class ContainerMaintenance(Maintenance):
 
     def quote_log(self, node: str) -> str:
         """See Maintenance."""
-        return self.system.backend.quote_log(node)
+        return self.system.backend.logs.quote(node)
 
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> Upgrade:
         """See Maintenance."""

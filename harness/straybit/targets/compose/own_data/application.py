@@ -36,7 +36,7 @@ MAX_READERS_AT_ONCE = 4
 
 
 class ApplicationData:
-    """Watches the files and the SQLite of an application. `stores` may still be filled."""
+    """Watches the files and the SQLite of an application."""
 
     def __init__(
         self,

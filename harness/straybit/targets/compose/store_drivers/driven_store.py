@@ -62,14 +62,23 @@ _Driver = Driver[Any, Any]
 
 
 class DrivenStore:
-    """A store with a driver. Close it after its last use. Raises TargetError and BackendError."""
+    """A store with a driver. Close it after its last use. Raises TargetError and BackendError.
 
-    def __init__(self, services: ComposeServices, name: str, settings: StoreSettings) -> None:
+    It `is_temporary` if straybit has created its containers and volumes, and will remove them.
+    """
+
+    def __init__(
+        self,
+        services: ComposeServices,
+        name: str,
+        settings: StoreSettings,
+        *,
+        is_temporary: bool = False,
+    ) -> None:
         self.name = name
         self.is_kept = False
         """Whether its data must stay, because a test has failed."""
-        self.is_temporary = False
-        """Whether straybit has created its containers and volumes, and will remove them."""
+        self._is_temporary = is_temporary
         self._services = services
         self._facts = facts_for(settings.kind)
         self._driver = driver_for(settings.kind)
@@ -309,7 +318,7 @@ class DrivenStore:
     def _log_of(self, store: Store) -> DrivenLog | None:
         if (facts := self._facts.full_copy) is None:
             return None
-        return DrivenLog(store, facts, services=self._services, is_temporary=self.is_temporary)
+        return DrivenLog(store, facts, services=self._services, is_temporary=self._is_temporary)
 
     def why_no_copy_test(self) -> str:
         """Return what speaks against a drafted test of a full copy, in a store that has those."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import Any
@@ -22,7 +22,6 @@ from straybit.chaos.gaps import Gap
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
 from straybit.journal.unsaved import UnsavedData
-from straybit.quoting.complaints import names_a_check
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
@@ -31,14 +30,14 @@ from straybit.targets.compose.callers.watch import CallerWatch
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.advised_edits import AdvisedEdits
-from straybit.targets.compose.evidence.check_advice import describe_new_lines
 from straybit.targets.compose.evidence.hindrances import HindranceSearch
-from straybit.targets.compose.evidence.recent_logs import quote_logs
+from straybit.targets.compose.evidence.s3_endpoints import no_endpoints
 from straybit.targets.compose.evidence.tracing import LinkTracer
 from straybit.targets.compose.network.node_names import NodeNames, container_of, node_of
 from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, without_port
 from straybit.targets.compose.own_data.application import ApplicationData
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
+from straybit.targets.compose.system.node_logs import NodeLogs
 from straybit.targets.compose.writes.application import ApplicationWrites
 from straybit.targets.compose.writes.tracker import IdTracker
 from straybit_faults.client import ProxyServer
@@ -49,12 +48,14 @@ from straybit_faults.wire import Direction
 
 LISTEN_S = 3.0
 """How long to record nodes that only talk by themselves. Most send a heartbeat every second."""
-START_UP_S = 30.0
-"""This much of the beginning of a log shows what a node logs at every start."""
 
 
 class ComposeHost(TargetHost):
-    """See `Backend` and `Machines`. A fault of a service affects all of its containers."""
+    """The `Backend` and the `Machines` of an application. A fault hits all replicas of a service.
+
+    `stores` and `s3_endpoints` are those of x-straybit, and the caller closes them.
+    For `untested`, see `TargetHost`.
+    """
 
     name = "docker"
     clock = LIVE
@@ -62,7 +63,16 @@ class ComposeHost(TargetHost):
     has_company = False
     """Whether other tests may run beside the present one, on other copies."""
 
-    def __init__(self, services: ComposeServices, proxy: ProxyServer, seed: int) -> None:
+    def __init__(
+        self,
+        services: ComposeServices,
+        proxy: ProxyServer,
+        *,
+        seed: int,
+        s3_endpoints: S3Endpoints | None = None,
+        stores: Sequence[DrivenStore] = (),
+        untested: Mapping[str, str] = {},
+    ) -> None:
         self.services = services
         self.links = ComposeLinks(services.proxies, proxy, self.node_names)
         self.proxy = self.links.server
@@ -71,18 +81,14 @@ class ComposeHost(TargetHost):
         self.hindrances = HindranceSearch(services)
         self.seed = seed
         self.serials = itertools.count()
-        self.s3_endpoints = S3Endpoints(
-            "add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit"
-        )
-        self.driven: list[DrivenStore] = []
-        """The `stores` of x-straybit."""
+        self.s3_endpoints = no_endpoints() if s3_endpoints is None else s3_endpoints
+        self.driven = stores
         self.own_data = ApplicationData(services, self.links, self.driven)
         self.edits = AdvisedEdits(services.application)
         self.writes = ApplicationWrites(
             services, IdTracker(services, self.links, self.own_data, self.driven), self.edits
         )
-        self.untested: dict[str, str] = {}
-        """The services that no fault may hit, each with the blank in its description."""
+        self.untested = dict(untested)
         self.upload_links: set[str] = set()
         """The links that carried an HTTP request with a body in the baseline runs."""
         self.other_gaps: dict[str, None] = {}
@@ -93,7 +99,8 @@ class ComposeHost(TargetHost):
         """What the faults have shown apart from the result of their trials."""
         self._exits: list[Exit] = []
         self._next_event = 0
-        self._attached_at = self._learned_at = services.clock.unix_now()
+        self._attached_at = services.clock.unix_now()
+        self.logs = NodeLogs(services, self.callers, self._attached_at)
 
     @property
     def application_name(self) -> str:
@@ -123,7 +130,7 @@ class ComposeHost(TargetHost):
         """Call `learn_links`, and stop recording."""
         self.learn_links()
         self.proxy.reset()
-        self._learned_at = self.services.clock.unix_now()
+        self.logs.end_baseline()
 
     def learn_links(self) -> None:
         """Detect each link's protocol from its traffic or its port."""
@@ -196,45 +203,6 @@ class ComposeHost(TargetHost):
     def came(self, link: str) -> str:
         """Return the kinds of messages seen on a link, or an empty string."""
         return self.links.survey().describe_messages(link)
-
-    def describe_log(self, check: str, node: str, *, since: float, event: str) -> str:
-        """Return what a node has logged since an event; see `describe_new_lines`."""
-        container = container_of(node)
-        if container not in self.services.names:
-            return ""
-        if container in self.services.without_log():
-            return f"{node} {event}, and has no log."
-        before, after = self.split_log(node, since=since)
-        return describe_new_lines(check, node, before, [line for _, line in after], event=event)
-
-    def quote_log(self, node: str) -> str:
-        """Return the end of a node's log under a heading, or an empty string."""
-        if container_of(node) in self.services.left_down:  # it has done nothing wrong
-            return ""
-        id = self.services.id_of(container_of(node))
-        return "\n".join(self.services.application.quote_log(f"The log of {node} ends with:", id))
-
-    def quote_logs_since(self, dependent: str, since: float) -> str:
-        """Return what a dependent and the `callers` behind it have logged since a time."""
-        names = self.callers.behind(container_of(dependent))
-        return "\n".join(quote_logs(self.services, names, since))
-
-    def split_log(self, node: str, *, since: float) -> tuple[list[str], list[tuple[float, str]]]:
-        """Return what a node logs without a fault, and its lines since a time, with their times."""
-        container = container_of(node)
-        log = self.services.log(container) if container in self.services.names else []
-        before = []
-        after = []
-        for logged_at, line in log:
-            at = self.services.clock.from_unix(logged_at)
-            is_start_up = logged_at <= min(self._attached_at, log[0][0] + START_UP_S)
-            # Only the baseline runs are sure to have had no rejection.
-            is_baseline = self._attached_at < logged_at <= self._learned_at
-            if at >= since:
-                after.append((at, line))
-            elif is_baseline or (is_start_up and not names_a_check(line)):
-                before.append(line)
-        return before, after
 
     def untouched(
         self,

@@ -176,7 +176,7 @@ class ContainerDisks(NodeDisks):
         """See NodeDisks. A pattern in `checks` or `notices` counts, unless it matches anyway."""
         description = self._services.description
         for name in self._disks.users_of(self._volumes):
-            usual, new = self._host.split_log(name, since=since)
+            usual, new = self._host.logs.split(name, since=since)
             own = (
                 [*description.checks.values(), description.notices.get(service_of(name))]
                 if is_alone

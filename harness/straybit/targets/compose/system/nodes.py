@@ -6,15 +6,14 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 
 from straybit.chaos.errors import TargetError
 from straybit.target import Answer, State, Step, System
 from straybit.targets.announce import announce
-from straybit.targets.compose.evidence.state_reader import ExpectedLines
 from straybit.targets.compose.system.host import ComposeHost
-from straybit.targets.compose.system.system import ComposeSystem
+from straybit.targets.compose.system.system import ComposeSystem, SystemSetup
 from straybit.targets.compose.system.traffic_answers import describe_failure
+from straybit.targets.compose.system.traffic_runs import Send
 
 OWN_PACE_S = 30.0
 """How long a trial waits for a message that the nodes send by themselves."""
@@ -27,17 +26,18 @@ SAMPLE_INTERVAL_S = 0.25
 """How often the state is read in the background, unless the trial reads it anyway."""
 
 
-def compose_system(host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> ComposeSystem:
+def compose_system(host: ComposeHost, send: Send | None, setup: SystemSetup) -> ComposeSystem:
     """Return the right kind of system for a compose file."""
     if host.services.description.describes_cluster or send is None:
-        return ComposeNodes(host, send)
-    return ComposeSystem(host, send)
+        return ComposeNodes(host, send, setup)
+    return ComposeSystem(host, send, setup)
 
 
 class ComposeNodes(ComposeSystem):
     """The nodes of a cluster. Trials wait longer for their messages, and for their damage."""
 
     sent_within_s = OWN_PACE_S
+    _is_cluster = True
 
     def learn(self) -> None:
         """See ComposeSystem."""
@@ -53,9 +53,9 @@ class ComposeNodes(ComposeSystem):
         if self._readiness.await_health(within_s):
             return None
         self._services.reset()
-        if describe_failure(self._run()):
+        if describe_failure(self._runs.run()):
             return None
-        if self._is_as_learned():
+        if self._runs.is_as_learned():
             return True
         # A node that restarts would only get the wrong value back from its peers.
         announce("An earlier test has left wrong values, and no `reset` removes them.")
@@ -63,14 +63,9 @@ class ComposeNodes(ComposeSystem):
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""
-        if time.monotonic() - self._last_run_at < TRAFFIC_INTERVAL_S:
+        if time.monotonic() - self._runs.last_run_at < TRAFFIC_INTERVAL_S:
             return []
         return super().drive(link)
-
-    def _expected_lines(self) -> ExpectedLines:
-        expected = super()._expected_lines()
-        # After a reset, a node that rejects a message may get its line from a later one.
-        return replace(expected, all_now=False) if self._services.description.reset else expected
 
     @contextmanager
     def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
@@ -79,9 +74,7 @@ class ComposeNodes(ComposeSystem):
 
         def sample() -> None:
             while not has_ended.wait(SAMPLE_INTERVAL_S):
-                with self._resetting:
-                    if self._state.age_s > SAMPLE_INTERVAL_S:
-                        keep(self._state.sample(ExpectedLines(all_in_time=False)))
+                self._runs.sample(keep, min_age_s=SAMPLE_INTERVAL_S)
 
         thread = threading.Thread(target=sample, name="straybit-state", daemon=True)
         thread.start()

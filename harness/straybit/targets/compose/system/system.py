@@ -1,13 +1,5 @@
 """A running compose application as the system of trials.
 
-Theory of operation.
-Baseline runs of the traffic, each after a reset, show which lines the `state` commands print.
-Any other line is damage.
-A missing or repeated line is damage only if the traffic passed:
-otherwise, a service may simply have rejected the message and stored nothing.
-Measuring must repair nothing: during a trial, the reset is skipped if there is damage
-or if it would erase the workload's data,
-and the traffic waits while it could rewrite a lost line.
 The application has recovered when it is healthy and the traffic passes again.
 
 An *application* acts only when its traffic asks, and is done when that returns.
@@ -17,14 +9,12 @@ For the nodes of a cluster, see `nodes.py`.
 from __future__ import annotations
 
 import math
-import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import nullcontext, suppress
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass
 
 from straybit.backends import BackendError
-from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.causes.records import Advice, Defect
 from straybit.chaos.checkers.attribution import receiver_of
@@ -37,10 +27,9 @@ from straybit.chaos.history.problems import Problem, sentences
 from straybit.chaos.history.records import TrialHistory, WriteTrace
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
-from straybit.chaos.trial.states import Lacking, compare_states
 from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
 from straybit.engine.experiment.runner import BASELINE_RUNS
-from straybit.target import QUIET_S, Answer, Notice, State, Step
+from straybit.target import Answer, Notice, State, Step
 from straybit.targets.announce import announce
 from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.application_copy import ApplicationCopy
@@ -55,16 +44,14 @@ from straybit.targets.compose.evidence.damage_memory import find_earlier_damage,
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.remedies import explain_history
 from straybit.targets.compose.evidence.start_advice import explain_failed_start
-from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
 from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.readiness import Readiness
 from straybit.targets.compose.system.traffic_answers import (
     describe_failure,
-    find_failures,
-    has_failed,
 )
+from straybit.targets.compose.system.traffic_runs import Send, TrafficRuns
 from straybit.targets.compose.system.unnamed_checks import suggest_checks
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
@@ -76,59 +63,59 @@ CALL_TIMEOUT_S = 300.0
 """Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
 QUIET_RUNS = 2
 """After a new complaint in the last baseline run, so many further runs must have none."""
-RECENT_STATE_S = 0.02
-"""A state that is younger than this is not read again before the traffic runs."""
 
 
-@dataclass
-class _TrafficStatus:
-    """The results of the latest traffic runs."""
+@dataclass(frozen=True, kw_only=True)
+class SystemSetup:
+    """How a compose application was started."""
 
-    is_settled: bool = True
-    """False if requests from a failed run, or sent during a fault, may still be in flight."""
-    is_exact: bool = False
-    """Whether the state comes from exactly one run that passed."""
-    is_complete: bool = True
-    """Whether a run has passed since the last reset."""
-    has_recovered: bool = True
-    """Whether the traffic has passed since the last trial or fault of a service began."""
-    was_disturbed: bool = False
-    """Whether a fault other than a flip may have left a node behind."""
-    wrong_answers: list[Answer] = field(default_factory=list)
-    """The last wrong answers during the recovery."""
+    has_own_function: bool = False
+    """Whether the traffic is a function of the test, which can report the name of any check."""
+    found_as: str = ""
+    """The target with which a command can replay a trial, if there is one."""
+    disks: CopyDisks | None = None
+    """None if the tests run on the user's own containers."""
+    guard: AccessGuard | None = None
+    """What keeps a test from the original, if this is a copy."""
+    is_temporary: bool = False
+    """Whether straybit has created all containers and volumes, and removes them at the end."""
+    is_only_for_disaster: bool = False
+    """Whether it is sealed, although its description does not ask for that."""
+
+
+_IN_PLACE = SystemSetup()
 
 
 class ComposeSystem(InstrumentedSystem):
     """The system of a compose file. `send` runs its traffic once; None if it has none."""
 
     backend: ComposeHost
-    copy_disks: CopyDisks | None = None
-    """None if the tests run on the user's own containers."""
-    is_temporary = False
-    """Whether straybit has created all containers and volumes, and removes them at the end."""
     steady_s = 0.0
     call_within_s = CALL_TIMEOUT_S
     probe_advice = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
     application_replicas: Collection[str] | None = ()
     replacement_s = math.inf
     """How long a new application would take, if one may replace this. No repair gets longer."""
-    is_only_for_disaster = False
-    """Whether it is sealed, although its description does not ask for that."""
-    guard: AccessGuard | None = None
-    """What keeps a test from the original, if this is a copy."""
+    _is_cluster = False
 
-    def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:
+    def __init__(
+        self, host: ComposeHost, send: Send | None, setup: SystemSetup = _IN_PLACE
+    ) -> None:
         self.backend = host
         self._services = host.services
-        self._send = send or list
+        self.copy_disks = setup.disks
+        self.guard = setup.guard
+        self.is_temporary = setup.is_temporary
+        self.is_only_for_disaster = setup.is_only_for_disaster
+        self.found_as = setup.found_as
         description = host.services.description
-        self.checks = (*description.checks, *host.services.application.model["services"])
+        checks = (*description.checks, *host.services.application.model["services"])
+        self.checks = () if setup.has_own_function else checks
         self.check_advice = {
             check: f"No log line matched {pattern!r}. If one should, check the service's log level."
             for check, pattern in description.checks.items()
         }
         self.accepted_gaps = description.accept_gaps
-        self._has_traffic = send is not None
         self.has_clients: Callable[[], bool] = lambda: False
         """Returns whether the current test brings clients or traffic of its own."""
         self._has_announced_blindness = False
@@ -137,16 +124,17 @@ class ComposeSystem(InstrumentedSystem):
         self._log_notices = LogNotices(host.services)
         self._has_had_flips = False
         self._events: list[TrafficEvent] = []
-        self._state = StateReader(host.services)
-        self._status = _TrafficStatus()
+        self._runs = TrafficRuns(
+            host.services,
+            send,
+            is_cluster=self._is_cluster,
+            forbids_reset=lambda: self.data.forbids_reset,
+        )
         self.data = ComposeData(
             host,
-            run_traffic=lambda: not describe_failure(self._run()),
-            is_as_learned=self._is_as_learned,
+            run_traffic=lambda: not describe_failure(self._runs.run()),
+            is_as_learned=self._runs.is_as_learned,
         )
-        self._last_run_at = 0.0
-        self._resetting = threading.Lock()
-        """Held from a reset to the end of its traffic, since the state may differ in between."""
 
     @property
     def is_sealed(self) -> bool:
@@ -186,7 +174,7 @@ class ComposeSystem(InstrumentedSystem):
 
     def _record_baseline(self) -> None:
         began = time.monotonic()
-        if self._has_traffic and self._services.description.callers and self._services.copy:
+        if self._runs.has_traffic and self._services.description.callers and self._services.copy:
             await_servers(self._services, self._services.start_timeout_s)
         if problems := self._readiness.await_health():
             raise TargetError(
@@ -213,7 +201,7 @@ class ComposeSystem(InstrumentedSystem):
     def _run_baseline(self) -> dict[str, str]:
         """Run the traffic once after a reset, and return what the `state` commands print."""
         self._services.reset()
-        if failure := describe_failure(self._run()):
+        if failure := describe_failure(self._runs.run()):
             raise FailingTestError(failure)
         state = self._services.print_state()
         self.try_uploads()
@@ -227,19 +215,14 @@ class ComposeSystem(InstrumentedSystem):
 
     def note_disturbance(self) -> None:
         """Forget that the traffic has passed, because a fault has begun or ended."""
-        self._status.is_settled = False
-        self._status.is_exact = False
-        self._status.was_disturbed = True
-        self._status.has_recovered = False
-        self._status.wrong_answers = []
-        self._state.invalidate()
+        self._runs.note_disturbance()
         self._announce_if_blind()
 
     def _announce_if_blind(self) -> None:
         """Only a test can tell, since its fixtures may supply what x-straybit lacks."""
         description = self._services.description
         has_data = description.state or description.has_store or description.own_data
-        sees_damage = self._has_traffic or has_data or self.has_clients()
+        sees_damage = self._runs.has_traffic or has_data or self.has_clients()
         if not (sees_damage or self._has_announced_blindness):
             self._has_announced_blindness = True
             announce(
@@ -265,11 +248,11 @@ class ComposeSystem(InstrumentedSystem):
         if check not in self._services.description.checks or receipt.sent is None:
             return ""
         node = without_port(receiver_of(receipt))
-        return self.backend.describe_log(check, node, since=receipt.sent, event="got the message")
+        return self.backend.logs.describe(check, node, since=receipt.sent, event="got the message")
 
     def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
         """See InstrumentedSystem."""
-        return self.backend.describe_log(
+        return self.backend.logs.describe(
             check or DISK_CHECK, receipt.node, since=receipt.at, event="got the damaged file"
         )
 
@@ -375,22 +358,16 @@ class ComposeSystem(InstrumentedSystem):
                 self._services.revive(restart, within_s=within_s)
                 self.backend.s3_endpoints.forget_bucket()
                 if (is_renewed := self._try_renewal(within_s)) is not None:
-                    self._status = _TrafficStatus()
+                    self._runs.forget()
                     return is_renewed
         return False
 
     def _try_renewal(self, within_s: float) -> bool | None:
         """Return whether the data is as it was learned, or None if a restart could help."""
         self._services.reset()
-        if describe_failure(self._run()) or not self._is_as_learned():
+        if describe_failure(self._runs.run()) or not self._runs.is_as_learned():
             return None
         return True
-
-    def _is_as_learned(self) -> bool:
-        """Return whether nothing is wrong, after giving missing lines some time to arrive."""
-        self._status = _TrafficStatus()
-        LIVE.wait_until(lambda: not self._lacks_lines(), QUIET_S)
-        return not self._is_damaged()
 
     def add_flips(self, flips: Sequence[Flip]) -> None:
         """See InstrumentedSystem. Record traffic on their links, which `felt` needs."""
@@ -411,38 +388,34 @@ class ComposeSystem(InstrumentedSystem):
         """See System."""
         self._watch_links(flips)
         if self._services.restarts.close_gaps():
-            self._status.has_recovered = False
-        if self._evidence():
+            self._runs.require_new_run()
+        if self._runs.find_evidence():
             self._services.reset()
-            self._run()
+            self._runs.run()
         doubts = list(self.steady())
-        if self._is_damaged():
+        if self._runs.is_damaged():
             doubts.append("`reset` does not remove earlier damage")
-        doubts += sentences(self._evidence())
+        doubts += sentences(self._runs.find_evidence())
         if not (doubts or self.backend.away()):
             self.backend.callers.prepare()
             self._services.restarts.await_calm()
         self._events = []
-        self._status = _TrafficStatus(
-            is_settled=self._status.is_settled,
-            is_complete=self._status.is_complete,
-            has_recovered=False,
-        )
+        self._runs.begin_trial()
         return doubts
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        failures = self.health.absent() or self.health.failures() or self._try_traffic_once()
+        failures = self.health.absent() or self.health.failures() or self._runs.try_once()
         return list(sentences(failures))
 
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> list[HealthProbe]:
         """See InstrumentedSystem. After a disruption, one run of the traffic may pass by luck."""
-        try_traffic = self._try_traffic if is_disrupted else self._try_traffic_once
+        try_traffic = self._runs.try_again if is_disrupted else self._runs.try_once
         return [
             HealthProbe("containers", self.health.absent, is_symptom=False),
             HealthProbe("healthy", self.health.failures),
             # After a reset and a failed run, there is nothing to lose, and `state` may even fail.
-            HealthProbe("traffic", try_traffic, overwrites=self._status.is_complete),
+            HealthProbe("traffic", try_traffic, overwrites=self._runs.is_complete),
             *self.backend.callers.probes(since),
         ]
 
@@ -472,28 +445,11 @@ class ComposeSystem(InstrumentedSystem):
 
     def quote_log(self, node: str) -> str:
         """See InstrumentedSystem."""
-        return self.backend.quote_log(node)
+        return self.backend.logs.quote(node)
 
     def quote_logs_since(self, dependent: str, since: float) -> str:
         """See InstrumentedSystem."""
-        return self.backend.quote_logs_since(dependent, since)
-
-    def _try_traffic_once(self) -> Sequence[Problem]:
-        return [] if self._status.has_recovered else self._try_traffic()
-
-    def _try_traffic(self) -> Sequence[Problem]:
-        """Run the traffic, and return its failure, or the reasons why it must not run."""
-        if evidence := self._evidence():
-            return evidence
-        was_settled = self._status.is_settled
-        answers = self._reset_and_run()
-        wrong_answers = [answer for answer in answers if answer.wrong]
-        # After an unfinished run, a wrong answer may be that run's late result.
-        if wrong_answers and was_settled:
-            self._status.wrong_answers = wrong_answers
-        failures = find_failures(answers)[:1]
-        self._status.has_recovered = not failures
-        return failures
+        return self.backend.logs.quote_since(dependent, since)
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
@@ -501,43 +457,21 @@ class ComposeSystem(InstrumentedSystem):
             # Before its first trial, a campaign cuts connections, which may make a service exit.
             if not self.backend.away():
                 self._services.revive()
-        elif self._lacks_lines():
+        elif self._runs.lacks_lines():
             return []
-        return self._reset_and_run()
-
-    def _reset_and_run(self) -> list[Answer]:
-        status = self._status
-        # Once a fault has begun, a reset that prepares no traffic could only hide a loss.
-        needs_reset = self._has_traffic or not status.was_disturbed
-        has_reset = needs_reset and bool(self._services.description.reset)
-        is_reset = not has_reset and status.is_settled and not status.was_disturbed
-        with self._resetting if has_reset else nullcontext():
-            if has_reset and not self.data.forbids_reset and not self._is_damaged():
-                status.is_complete = False
-                with suppress(BackendError):  # the fault may have stopped that service
-                    self._services.reset()
-                    is_reset = status.is_settled
-            answers = self._run()
-        status.is_exact = is_reset and not describe_failure(answers)
-        return answers
+        return self._runs.reset_and_run()
 
     def reread(self) -> Iterable[Answer]:
         """See System. Return the wrong answers that the traffic received during recovery."""
-        return self._status.wrong_answers
+        return self._runs.wrong_answers
 
     def golden(self) -> State:
         """See System."""
-        return {service: {} for service in self._services.baseline_states}
+        return self._runs.golden()
 
     def state(self) -> State:
         """See System. Return the lines that differ from those of baseline runs."""
-        return self._state.read(self._expected_lines())
-
-    def _expected_lines(self) -> ExpectedLines:
-        is_exact = self._status.is_exact
-        return ExpectedLines(
-            all_in_time=self._status.is_complete, all_now=is_exact, no_more=is_exact
-        )
+        return self._runs.read_state()
 
     def go_on(self) -> Iterator[Step]:
         """See System. An application's traffic is synchronous, so one look is enough for it."""
@@ -550,7 +484,7 @@ class ComposeSystem(InstrumentedSystem):
     def came(self, link: str) -> str:
         """See System."""
         seen = self.backend.came(link)
-        if self._has_traffic:
+        if self._runs.has_traffic:
             return seen
         return f"{seen or 'none'}. To provoke the message, add `traffic` to x-straybit"
 
@@ -571,29 +505,3 @@ class ComposeSystem(InstrumentedSystem):
             if is_reply and event.t > sent_at:
                 return event.t
         return None
-
-    def _run(self) -> list[Answer]:
-        answers = list(self._send())
-        self._last_run_at = time.monotonic()
-        # A wrong answer ends its request. After any other failure, the request may still be open.
-        self._status.is_settled = all(answer.wrong for answer in answers if has_failed(answer))
-        self._status.is_complete |= not describe_failure(answers)
-        self._state.invalidate()
-        return answers
-
-    def _recent_state(self) -> State:
-        return self._state.latest if self._state.age_s < RECENT_STATE_S else self.state()
-
-    def _evidence(self) -> Sequence[Problem]:
-        """Return each difference in the state that the traffic could overwrite.
-
-        A `state` command may fail just because a value is wrong or lost.
-        """
-        reading = compare_states(self.golden(), self._recent_state())
-        return reading.failures if reading.wrong or self._status.is_complete else ()
-
-    def _lacks_lines(self) -> bool:
-        return any(isinstance(facts, Lacking) for facts in self._recent_state().values())
-
-    def _is_damaged(self) -> bool:
-        return any(self._recent_state().values())

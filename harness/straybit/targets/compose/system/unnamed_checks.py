@@ -54,7 +54,7 @@ def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
 
 def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: bool) -> list[str]:
     """Other faults cause new lines too, so one that names no damage counts only if `is_calm`."""
-    before, after = host.split_log(node, since=min(times))
+    before, after = host.logs.split(node, since=min(times))
     lines = []
     for at, line in after:
         is_prompt = is_calm and at <= max(times) + REACTION_S
@@ -65,7 +65,7 @@ def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: 
 
 def _for_file(host: ComposeHost, receipt: RotReceipt) -> list[str]:
     """A node that restarts complains about many things, so a line must name damage or the file."""
-    before, after = host.split_log(receipt.node, since=receipt.at)
+    before, after = host.logs.split(receipt.node, since=receipt.at)
     file_name = re.compile(rf"\b{re.escape(PurePosixPath(receipt.path).name)}\b")
     lines = []
     for _, line in after:

@@ -188,7 +188,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
         shop.rows.append("99.99" if backend.proxy.book else "19.99")
         return []
 
-    backend.split_log = lambda node, since: ([], [])
+    backend.logs = Mock(split=lambda node, since: ([], []))
     system = ComposeSystem(backend, send)
     system.learn()
     system.prepare, system.felt = (

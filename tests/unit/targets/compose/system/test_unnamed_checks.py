@@ -11,7 +11,7 @@ from straybit.report.console.lines import describe_test
 from straybit.report.suite.story import ReportedTest
 from straybit.target import Notice
 from straybit.targets.compose.description.description import Description
-from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.node_logs import NodeLogs
 from straybit.targets.compose.system.unnamed_checks import suggest_checks
 
 from ....chaos.conftest import receipt_of
@@ -27,18 +27,19 @@ MONGODB = {
 ZAP = {"level": "fatal", "msg": "failed to read the log", "error": 'read "walpb: crc mismatch"'}
 
 
-class Host(ComposeHost):
+class Host:
     """Node b logs `lines` just after the fault."""
 
     def __init__(self, lines, checks):
         log = [(1.0, START_UP), *((12.5, line) for line in lines)]
-        self._attached_at, self._learned_at = 5.0, 6.0
         self.services = SimpleNamespace(
             names=["b"],
             description=Description(checks=checks),
-            clock=SimpleNamespace(from_unix=float),
+            clock=SimpleNamespace(from_unix=float, unix_now=lambda: 6.0),
             log=lambda _: log,
         )
+        self.logs = NodeLogs(self.services, None, attached_at=5.0)
+        self.logs.end_baseline()
 
 
 def after_flip(**changed):

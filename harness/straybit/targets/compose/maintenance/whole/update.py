@@ -173,4 +173,4 @@ class ServiceUpdate(ApplicationChange):
 
     def quote_log(self) -> str:
         """See ApplicationChange."""
-        return self._host.quote_log(self.nodes[0])
+        return self._host.logs.quote(self.nodes[0])

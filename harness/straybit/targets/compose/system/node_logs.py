@@ -1,0 +1,68 @@
+"""The logs of an application's nodes, as the message of a failure quotes them."""
+
+from __future__ import annotations
+
+from straybit.quoting.complaints import names_a_check
+from straybit.targets.compose.callers.watch import CallerWatch
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.evidence.check_advice import describe_new_lines
+from straybit.targets.compose.evidence.recent_logs import quote_logs
+from straybit.targets.compose.network.node_names import container_of
+
+START_UP_S = 30.0
+"""This much of the beginning of a log shows what a node logs at every start."""
+
+
+class NodeLogs:
+    """Tells the usual lines of each node from new ones. Methods raise BackendError.
+
+    `attached_at` is the Unix time from which the baseline runs count.
+    """
+
+    def __init__(self, services: ComposeServices, callers: CallerWatch, attached_at: float) -> None:
+        self._services = services
+        self._callers = callers
+        self._attached_at = self._learned_at = attached_at
+
+    def end_baseline(self) -> None:
+        """Stop counting new lines as usual ones."""
+        self._learned_at = self._services.clock.unix_now()
+
+    def describe(self, check: str, node: str, *, since: float, event: str) -> str:
+        """Return what a node has logged since an event; see `describe_new_lines`."""
+        container = container_of(node)
+        if container not in self._services.names:
+            return ""
+        if container in self._services.without_log():
+            return f"{node} {event}, and has no log."
+        before, after = self.split(node, since=since)
+        return describe_new_lines(check, node, before, [line for _, line in after], event=event)
+
+    def quote(self, node: str) -> str:
+        """Return the end of a node's log under a heading, or an empty string."""
+        if container_of(node) in self._services.left_down:  # it has done nothing wrong
+            return ""
+        id = self._services.id_of(container_of(node))
+        return "\n".join(self._services.application.quote_log(f"The log of {node} ends with:", id))
+
+    def quote_since(self, dependent: str, since: float) -> str:
+        """Return what a dependent and the `callers` behind it have logged since a time."""
+        names = self._callers.behind(container_of(dependent))
+        return "\n".join(quote_logs(self._services, names, since))
+
+    def split(self, node: str, *, since: float) -> tuple[list[str], list[tuple[float, str]]]:
+        """Return what a node logs without a fault, and its lines since a time, with their times."""
+        container = container_of(node)
+        log = self._services.log(container) if container in self._services.names else []
+        before = []
+        after = []
+        for logged_at, line in log:
+            at = self._services.clock.from_unix(logged_at)
+            is_start_up = logged_at <= min(self._attached_at, log[0][0] + START_UP_S)
+            # Only the baseline runs are sure to have had no rejection.
+            is_baseline = self._attached_at < logged_at <= self._learned_at
+            if at >= since:
+                after.append((at, line))
+            elif is_baseline or (is_start_up and not names_a_check(line)):
+                before.append(line)
+        return before, after

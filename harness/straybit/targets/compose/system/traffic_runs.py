@@ -1,0 +1,215 @@
+"""Run an application's traffic, and read its state, without repairing any damage.
+
+Theory of operation.
+Baseline runs of the traffic, each after a reset, show which lines the `state` commands print.
+Any other line is damage.
+A missing or repeated line is damage only if the traffic passed:
+otherwise, a service may simply have rejected the message and stored nothing.
+Measuring must repair nothing: during a trial, the reset is skipped if there is damage
+or if it would erase the workload's data,
+and the traffic waits while it could rewrite a lost line.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass, field
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.chaos.history.problems import Problem
+from straybit.chaos.trial.states import Lacking, compare_states
+from straybit.target import QUIET_S, Answer, State
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
+from straybit.targets.compose.system.traffic_answers import (
+    describe_failure,
+    find_failures,
+    has_failed,
+)
+
+RECENT_STATE_S = 0.02
+"""A state that is younger than this is not read again before the traffic runs."""
+
+Send = Callable[[], Iterable[Answer]]
+"""Runs the traffic once."""
+
+
+@dataclass
+class _TrafficStatus:
+    """The results of the latest traffic runs."""
+
+    is_settled: bool = True
+    """False if requests from a failed run, or sent during a fault, may still be in flight."""
+    is_exact: bool = False
+    """Whether the state comes from exactly one run that passed."""
+    is_complete: bool = True
+    """Whether a run has passed since the last reset."""
+    has_recovered: bool = True
+    """Whether the traffic has passed since the last trial or fault of a service began."""
+    was_disturbed: bool = False
+    """Whether a fault other than a flip may have left a node behind."""
+    wrong_answers: list[Answer] = field(default_factory=list)
+    """The last wrong answers during the recovery."""
+
+
+class TrafficRuns:
+    """The runs of one application's traffic. `send` is None if it has none.
+
+    In a cluster, nodes also talk by themselves. `forbids_reset` protects the workload's data.
+    """
+
+    def __init__(
+        self,
+        services: ComposeServices,
+        send: Send | None,
+        *,
+        is_cluster: bool,
+        forbids_reset: Callable[[], bool],
+    ) -> None:
+        self._services = services
+        self._send = send or list
+        self._is_cluster = is_cluster
+        self._forbids_reset = forbids_reset
+        self.has_traffic = send is not None
+        self.last_run_at = 0.0
+        self._state = StateReader(services)
+        self._status = _TrafficStatus()
+        self._resetting = threading.Lock()
+        """Held from a reset to the end of its traffic, since the state may differ in between."""
+
+    # -- what the latest runs have shown -----------------------------------------------------------
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether a run has passed since the last reset."""
+        return self._status.is_complete
+
+    @property
+    def wrong_answers(self) -> Sequence[Answer]:
+        """The last wrong answers during the recovery."""
+        return self._status.wrong_answers
+
+    def forget(self) -> None:
+        """Assume again that the latest run has passed, and that nothing has disturbed it."""
+        self._status = _TrafficStatus()
+
+    def require_new_run(self) -> None:
+        """Let the application count as recovered only after another run has passed."""
+        self._status.has_recovered = False
+
+    def begin_trial(self) -> None:
+        """Forget what the earlier trials have shown, apart from any unfinished run."""
+        self._status = _TrafficStatus(
+            is_settled=self._status.is_settled,
+            is_complete=self._status.is_complete,
+            has_recovered=False,
+        )
+
+    def note_disturbance(self) -> None:
+        """Forget that the traffic has passed, because a fault has begun or ended."""
+        self._status.is_settled = False
+        self._status.is_exact = False
+        self._status.was_disturbed = True
+        self._status.has_recovered = False
+        self._status.wrong_answers = []
+        self._state.invalidate()
+
+    # -- runs --------------------------------------------------------------------------------------
+
+    def run(self) -> list[Answer]:
+        """Run the traffic once, without a reset."""
+        answers = list(self._send())
+        self.last_run_at = time.monotonic()
+        # A wrong answer ends its request. After any other failure, the request may still be open.
+        self._status.is_settled = all(answer.wrong for answer in answers if has_failed(answer))
+        self._status.is_complete |= not describe_failure(answers)
+        self._state.invalidate()
+        return answers
+
+    def try_once(self) -> Sequence[Problem]:
+        """Call `try_again`, unless a run has passed since the last fault."""
+        return [] if self._status.has_recovered else self.try_again()
+
+    def try_again(self) -> Sequence[Problem]:
+        """Run the traffic, and return its failure, or the reasons why it must not run."""
+        if evidence := self.find_evidence():
+            return evidence
+        was_settled = self._status.is_settled
+        answers = self.reset_and_run()
+        wrong_answers = [answer for answer in answers if answer.wrong]
+        # After an unfinished run, a wrong answer may be that run's late result.
+        if wrong_answers and was_settled:
+            self._status.wrong_answers = wrong_answers
+        failures = find_failures(answers)[:1]
+        self._status.has_recovered = not failures
+        return failures
+
+    def reset_and_run(self) -> list[Answer]:
+        """Run the traffic once, after a reset if that hides no damage."""
+        status = self._status
+        # Once a fault has begun, a reset that prepares no traffic could only hide a loss.
+        needs_reset = self.has_traffic or not status.was_disturbed
+        has_reset = needs_reset and bool(self._services.description.reset)
+        is_reset = not has_reset and status.is_settled and not status.was_disturbed
+        with self._resetting if has_reset else nullcontext():
+            if has_reset and not self._forbids_reset() and not self.is_damaged():
+                status.is_complete = False
+                with suppress(BackendError):  # the fault may have stopped that service
+                    self._services.reset()
+                    is_reset = status.is_settled
+            answers = self.run()
+        status.is_exact = is_reset and not describe_failure(answers)
+        return answers
+
+    # -- the state ---------------------------------------------------------------------------------
+
+    def golden(self) -> State:
+        """Return the state without any damage."""
+        return {service: {} for service in self._services.baseline_states}
+
+    def read_state(self) -> State:
+        """Return the lines that differ from those of baseline runs."""
+        status = self._status
+        # After a reset, a node that rejects a message may get its line from a later one.
+        may_lag = self._is_cluster and bool(self._services.description.reset)
+        expected = ExpectedLines(
+            all_in_time=status.is_complete,
+            all_now=status.is_exact and not may_lag,
+            no_more=status.is_exact,
+        )
+        return self._state.read(expected)
+
+    def _recent_state(self) -> State:
+        return self._state.latest if self._state.age_s < RECENT_STATE_S else self.read_state()
+
+    def find_evidence(self) -> Sequence[Problem]:
+        """Return each difference in the state that the traffic could overwrite.
+
+        A `state` command may fail just because a value is wrong or lost.
+        """
+        reading = compare_states(self.golden(), self._recent_state())
+        return reading.failures if reading.wrong or self._status.is_complete else ()
+
+    def lacks_lines(self) -> bool:
+        """Return whether a service lacks a line of its baseline that may yet arrive."""
+        return any(isinstance(facts, Lacking) for facts in self._recent_state().values())
+
+    def is_damaged(self) -> bool:
+        """Return whether the state of any service differs from its baseline."""
+        return any(self._recent_state().values())
+
+    def is_as_learned(self) -> bool:
+        """Return whether nothing is wrong, after giving missing lines some time to arrive."""
+        self.forget()
+        LIVE.wait_until(lambda: not self.lacks_lines(), QUIET_S)
+        return not self.is_damaged()
+
+    def sample(self, keep: Callable[[State], None], *, min_age_s: float) -> None:
+        """Pass the state to `keep` between two runs, unless it was read very recently."""
+        with self._resetting:
+            if self._state.age_s > min_age_s:
+                keep(self._state.sample(ExpectedLines(all_in_time=False)))
