@@ -84,7 +84,9 @@ def failure_of(cluster, fault):
 
 def with_advice(cluster, failure):
     """Return the message of a failure, as a test shows it."""
-    advice = advise(failure, cluster._site.system, ())
+    system = cluster._site.system
+    system.trials.investigate(failure)
+    advice = advise(failure, system, ())
     return "\n".join([str(failure), *describe_advice(advice)])
 
 

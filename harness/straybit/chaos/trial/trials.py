@@ -177,13 +177,9 @@ class Trials(SharedState):
         candidates = (failure, *(self.unnamed or {}).values())
         return next((one for one in candidates if not is_accepted(one, self.accepted)), None)
 
-    @property
-    def _explains_harm(self) -> bool:
-        return self.gives_advice or bool(self.accepted)
-
     def investigate(self, failure: TrialFailed) -> None:
         """Add evidence on the causes of a test's failure to its history. This may repair a copy."""
-        risks = unaccepted_risks(failure, self.accepted) if self._explains_harm else []
+        risks = unaccepted_risks(failure, self.accepted)
         if not risks or not isinstance(self.system, InstrumentedSystem):
             return
         history = history_behind(failure)
@@ -195,7 +191,7 @@ class Trials(SharedState):
     def add_advice(self, failure: TrialFailed) -> None:
         """Add the causes of a failure, and the defects of the system, to its message."""
         advice: list[Advice | Defect] = []
-        if self._explains_harm:
+        if self.gives_advice or self.accepted:
             advice += advise(failure, self.system, self.accepted)
         if isinstance(self.system, InstrumentedSystem):
             advice += self.system.find_defects()

@@ -48,9 +48,7 @@ from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.readiness import Readiness
-from straybit.targets.compose.system.traffic_answers import (
-    describe_failure,
-)
+from straybit.targets.compose.system.traffic_answers import describe_failure
 from straybit.targets.compose.system.traffic_runs import Send, TrafficRuns
 from straybit.targets.compose.system.unnamed_checks import suggest_checks
 from straybit_faults.attach.link_set import PORT_SEPARATOR
@@ -83,7 +81,7 @@ class SystemSetup:
     """Whether it is sealed, although its description does not ask for that."""
 
 
-_IN_PLACE = SystemSetup()
+_PLAIN_SETUP = SystemSetup()
 
 
 class ComposeSystem(InstrumentedSystem):
@@ -99,7 +97,7 @@ class ComposeSystem(InstrumentedSystem):
     _is_cluster = False
 
     def __init__(
-        self, host: ComposeHost, send: Send | None, setup: SystemSetup = _IN_PLACE
+        self, host: ComposeHost, send: Send | None, setup: SystemSetup = _PLAIN_SETUP
     ) -> None:
         self.backend = host
         self._services = host.services
