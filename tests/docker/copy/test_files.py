@@ -144,13 +144,15 @@ def test_a_read_only_container_with_a_secret_is_copied(project, copy_of):
         assert project.run(f"{EXEC} app cat /run/secrets/password") == "tulip\n"
 
 
-def test_data_that_the_file_does_not_lead_to_is_named(project, copy_of):
+def test_data_that_the_file_does_not_lead_to_is_copied(project, copy_of):
     """A variable has chosen its folder, and is not set now."""
     project.write({"app": service(volumes=["${DATA:-./data}:/data", "./same:/same"])}, **COPY)
     project.run("env DATA=./elsewhere docker compose up --detach")
+    (project.folder / "elsewhere/note").write_text("mine\n")
     with copy_of() as host:
-        (gap,) = host.describe_gaps()
-    assert gap.startswith(f"The data of app in {project.folder}/elsewhere is not tested")
+        assert project.run(f"{EXEC} app sh -c 'cat /data/note; echo new >/data/note'") == "mine\n"
+        assert host.services.copy.next_up.describe().endswith("gives app another mount at /data.")
+    assert (project.folder / "elsewhere/note").read_text() == "mine\n"
 
 
 COUNTER = """
