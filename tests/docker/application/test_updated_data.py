@@ -61,7 +61,7 @@ def test_only_a_dropped_column_needs_acceptance(running):
     assert statuses == ["error"], output
     assert f"`accept_gaps: [{name}]`" in output
     result = (running.folder / "out" / "result.json").read_text()
-    assert "3 of 6 values and 3 files were not found; 6 moved" in result
+    assert "6 values and 3 files compared; 3 not found; 6 moved" in result
     assert "some also change without an update, in /data/notes.db:starts.token" in result
     assert "the note 1" not in result
 

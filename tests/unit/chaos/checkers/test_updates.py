@@ -67,7 +67,7 @@ def test_one_line_accepts_all_dropped_columns(web):
 
     history = history_of(update, accepted=names)
     assert not list(find_unread(history))
-    assert summarize(history) == "352 of 502 values and 50 files were not found"
+    assert summarize(history) == "502 values and 50 files compared; 352 not found"
     assert DataAmounts.of([record_data(history, zero=0)]).is_partial
 
 

@@ -31,7 +31,7 @@ def summarize_update(checks: Sequence[OwnDataCheck]) -> str:
     subject = " and ".join(amounts)
     line = f"{subject} {'is' if sum(counts.values()) == 1 else 'are'} kept"
     if not_found := count_not_found(checks):
-        line = f"{not_found:,} of {subject} {'was' if not_found == 1 else 'were'} not found"
+        line = f"{subject} compared; {not_found:,} not found"
     moved = sum(database.moved for database in databases) + sum(one.moved for one in files)
     return f"{line}; {moved:,} moved" if moved else line
 
