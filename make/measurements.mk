@@ -6,13 +6,17 @@ SAMPLE ?= 1000
 LANES ?= 2
 
 ### Measurements
-.PHONY: public-images products compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
+.PHONY: public-images products updates compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
 .PHONY: bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
 compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md, row by row; STORE names the rows; run it under .ci/engine
 	$(BIN)/python benchmarks/matrix.py $(STORE)
 
 products: image $(VENV)/.dev ## write the table of real products in docs/results/products.md; PRODUCTS names the rows; run it under .ci/engine
 	$(BIN)/python benchmarks/products/measure.py $(PRODUCTS)
+
+updates: image $(VENV)/.dev ## write the table of real updates in docs/results/updates.md; PRODUCTS names the rows; run it under .ci/engine
+	$(STRAYBIT_INSTALL) uv
+	$(BIN)/python benchmarks/products/measure_updates.py $(PRODUCTS)
 
 PUBLIC_STORES := $(or $(STORE),consul elasticsearch etcd kafka minio mongodb mysql nats opensearch postgres rabbitmq redis)
 PUBLIC_TESTS := $(PUBLIC_STORES:%=tests/stores/%/test_live.py) $(if $(filter postgres,$(PUBLIC_STORES)),tests/docker/application/test_tutorial.py)

@@ -22,7 +22,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from product import PRODUCTS, CommandFailed, Product, Write, build
+from product import HERE, PRODUCTS, CommandFailed, Product, Write, build
 
 DISK_SIZE = "3G"
 WRITES = 3
@@ -196,7 +196,7 @@ def main() -> None:
     build(options.product)
     with tempfile.TemporaryDirectory() as folder:
         disk = Disk(Path(folder))
-        product = Product(options.product, disk.mounted)
+        product = Product(HERE / options.product, disk.mounted)
         try:
             bind_volumes(product, with_anonymous=options.fault != "down-and-up")
             product.start()

@@ -54,29 +54,34 @@ class Write:
     printed: str
 
 
-def build(name: str) -> None:
-    """Make the images of a product and of its client, unless the engine has them."""
-    for recipe in ("curl", name):
-        subprocess.run([ROOT / "tests/applications/build", recipe], check=True)
-    for store in re.findall(r"straybit-store:(\w+)", (HERE / name / "compose.yaml").read_text()):
+def build_client_and_stores(recipe: Path) -> None:
+    """Make the images of the client and of a product's stores, unless the engine has them."""
+    subprocess.run([ROOT / "tests/applications/build", "curl"], check=True)
+    for store in re.findall(r"straybit-store:(\w+)", (recipe / "compose.yaml").read_text()):
         subprocess.run([ROOT / ".ci/store-image", store], check=True)
+
+
+def build(name: str) -> None:
+    """Make all images that a product needs."""
+    build_client_and_stores(HERE / name)
+    subprocess.run([ROOT / "tests/applications/build", name], check=True)
     command = ["docker", "build", "--quiet", "--network=none", f"--tag=straybit-product:{name}"]
     subprocess.run([*command, HERE / name], check=True, stdout=subprocess.DEVNULL)
 
 
 class Product:
-    """A compose project in `folder`."""
+    """A compose project in `folder`, made from the files in `recipe`."""
 
-    def __init__(self, name: str, folder: Path) -> None:
-        self.name = name
-        self.facts: dict[str, Any] = PRODUCTS[name]
-        self.folder = folder / f"{name}-{os.getpid()}"
+    def __init__(self, recipe: Path, folder: Path) -> None:
+        self.name = recipe.name
+        self.facts: dict[str, Any] = YAML(typ="safe").load(recipe / "product.yaml")
+        self.folder = folder / f"{self.name}-{os.getpid()}"
         self.old_writes: list[Write] = []
         self._client_folder = folder / "client"
         self._prepared = ""
 
         self._client_folder.mkdir()
-        shutil.copytree(HERE / name, self.folder)
+        shutil.copytree(recipe, self.folder)
         for needed in self.facts.get("folders", []):
             (self.folder / needed).mkdir()
             (self.folder / needed).chmod(0o777)
@@ -84,6 +89,11 @@ class Product:
     @property
     def kinds(self) -> list[str]:
         return list(self.facts["commands"]["write"])
+
+    @property
+    def front(self) -> str:
+        """The name that compose gives to the container of the front service."""
+        return f"{self.folder.name}-{self.facts['front']}-1"
 
     def run(self, *command: str) -> str:
         """Return what a command prints, or raise `CommandFailed`."""
@@ -97,10 +107,9 @@ class Product:
 
     def visit(self, script: str, **variables: str) -> str:
         """Run a command of product.yaml where `localhost` is the front service."""
-        front = self.compose("ps", "--all", "--quiet", self.facts["front"])
         variables["PREPARED"] = self._prepared
         return self.run(
-            *("docker", "run", "--rm", f"--network=container:{front}"),
+            *("docker", "run", "--rm", f"--network=container:{self.front}"),
             *(f"--volume={self._client_folder}:/client", "--workdir=/client"),
             *(f"--env={name}={value}" for name, value in variables.items()),
             *("straybit-application-curl", "bash", "-c", STRICT_CURL + script.replace("$$", "$")),
@@ -147,7 +156,7 @@ def running(name: str) -> Iterator[Product]:
     """Yield a product with data, and remove it afterwards."""
     build(name)
     with tempfile.TemporaryDirectory() as folder:
-        product = Product(name, Path(folder))
+        product = Product(HERE / name, Path(folder))
         try:
             product.start()
             yield product

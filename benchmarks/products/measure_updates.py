@@ -1,0 +1,116 @@
+"""Rehearse real updates of real products, and write their table in docs/results/updates.md.
+
+`make updates` runs this. It expects no verdict: the table shows whatever straybit said, beside
+what the product showed after a plain `up`. The output and the reports stay in straybit-out/updates.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import shutil
+import subprocess
+import sys
+import traceback
+from collections.abc import Collection
+from dataclasses import asdict
+from pathlib import Path
+
+from measure import record
+from product import ROOT, CommandFailed, Product
+from update_by_hand import Witness, before_update
+from update_recipes import RECIPES, Recipe
+from update_table import Measurement, write_row
+
+from straybit.journal.records import SuiteTest
+from straybit.report.write import load_result
+
+REPORTS = ROOT / "straybit-out/updates"
+UPDATE_TEST = "test_the_next_update_keeps_the_data"
+KILLED_TEST = "test_the_next_update_survives_a_kill"
+STEPS = ("drafted", "accepted", "killed", "witness")
+
+
+def accept(product: Product, names: Collection[str]) -> None:
+    """Append the line that accepts some changes to the description, as a user does."""
+    with (product.folder / "chaos-tests/straybit.yaml").open("a") as description:
+        description.write(f"  accept_gaps: {json.dumps(list(names))}\n")
+
+
+def run_test(product: Product, name: str, report: Path) -> None:
+    shutil.rmtree(report, ignore_errors=True)
+    command = ("pytest", "chaos-tests", "-n0", "-k", name, f"--straybit-report={report}")
+    record(product, report.with_suffix(".txt"), *command, exit_codes=[0, 1])
+
+
+def measure(recipe: Recipe, run: Path, steps: Collection[str]) -> None:
+    """Rehearse an update as drafted and with its acceptance, and then carry it out."""
+    run.mkdir(parents=True, exist_ok=True)
+    with before_update(recipe) as update:
+        product = update.product
+        if set(steps) != {"witness"}:
+            command = ("straybit", "init", "--file=compose.yaml")
+            record(product, run / "init.txt", *command, exit_codes=[0])
+        update.name_new_image()
+
+        if "drafted" in steps:
+            run_test(product, UPDATE_TEST, run / "drafted")
+        if recipe.accepts and not {"accepted", "killed"}.isdisjoint(steps):
+            accept(product, recipe.accepts)
+        if recipe.accepts and "accepted" in steps:
+            run_test(product, UPDATE_TEST, run / "accepted")
+        if "killed" in steps and not recipe.new.is_planted:
+            run_test(product, KILLED_TEST, run / "killed")
+        if "witness" in steps:
+            (run / "witness.json").write_text(json.dumps(asdict(update.carry_out())))
+
+
+def read_test(report: Path) -> SuiteTest | None:
+    if not report.exists():
+        return None
+    result = load_result(report)
+    if result.incomplete:
+        raise ValueError(f"{report} is incomplete: {result.incomplete}")
+    (test,) = result.tests
+    return test
+
+
+def read_measurement(recipe: Recipe, run: Path) -> Measurement:
+    """Return the results of the steps that have run."""
+    file = run / "witness.json"
+    return Measurement(
+        recipe=recipe,
+        as_drafted=read_test(run / "drafted"),
+        accepted=read_test(run / "accepted"),
+        killed=read_test(run / "killed"),
+        witness=Witness(**json.loads(file.read_text())) if file.exists() else None,
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("rows", nargs="*", metavar="PRODUCT", help="default: all of them")
+    parser.add_argument(
+        "--only", nargs="+", choices=STEPS, help="repeat these steps, and keep the other results"
+    )
+    options = parser.parse_args()
+    if unknown := [row for row in options.rows if row not in RECIPES]:
+        parser.error(f"There is no product {unknown[0]}. Choose from: {', '.join(RECIPES)}")
+
+    failed = []
+    for row in options.rows or RECIPES:
+        print(f"Measuring {row}.", flush=True)
+        if not options.only:
+            shutil.rmtree(REPORTS / row, ignore_errors=True)
+        try:
+            measure(RECIPES[row], REPORTS / row, options.only or STEPS)
+            write_row(read_measurement(RECIPES[row], REPORTS / row))
+        except (CommandFailed, subprocess.CalledProcessError, ValueError):
+            traceback.print_exc()  # the others take long, so they go on
+            failed.append(row)
+    if failed:
+        sys.exit(f"These rows could not be measured, and are unchanged: {', '.join(failed)}")
+
+
+if __name__ == "__main__":
+    main()
