@@ -40,8 +40,9 @@ WRITE_ROWS = """
 CREATE TABLE documents (id integer PRIMARY KEY, body text);
 ALTER TABLE documents ALTER body SET STORAGE EXTERNAL;
 INSERT INTO documents SELECT n, repeat(md5(n::text), 313) FROM generate_series(1, {count}) n;
-CHECKPOINT;
 """
+COME_TO_REST = ("-c", "VACUUM (FREEZE, ANALYZE)", "-c", "CHECKPOINT")
+"""Otherwise, autovacuum would rewrite the new rows while the seed is taken."""
 HEADER = """\
 | application | `init` | processor time of its processes | their memory | memory in containers |
 |---|---|---|---|---|"""
@@ -76,7 +77,8 @@ def with_files(count: int) -> Iterator[Path]:
     with running(model) as folder:
         compose(folder, "exec", "--no-TTY", "web", "python", "-c", WRITE_FILES, str(count))
         rows = WRITE_ROWS.format(count=count)
-        compose(folder, "exec", "--no-TTY", "db", "psql", "-U", "postgres", "-qc", rows)
+        psql = ("psql", "--quiet", "--username=postgres", "-c", rows, *COME_TO_REST)
+        compose(folder, "exec", "--no-TTY", "db", *psql)
         yield folder
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import signal
 import threading
 import time
@@ -147,6 +148,9 @@ class Worker:
             return (yield)
         finally:
             self.send(messages.Finished())
+            # pytest and Python would scan all that is left several times before the exit.
+            gc.collect()
+            gc.freeze()
 
 
 class _RemoteScreen:
