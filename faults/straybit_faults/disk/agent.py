@@ -58,8 +58,9 @@ class DiskAgent:
     ) -> object:
         files = self._files(request.mounts)
         match request:
-            case protocol.FindFiles(_, data):
-                files = [file for file in files if file.search([data])]
+            case protocol.FindFiles(_, data, since):
+                changed = (file for file in files if file.status.st_ctime >= since)
+                files = [file for file in changed if file.search([data])]
                 return [protocol.StoredFile(file.path, file.status.st_size) for file in files]
             case protocol.FindMatches(_, pattern):
                 return find_matches(files, pattern)

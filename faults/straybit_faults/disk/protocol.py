@@ -93,10 +93,14 @@ class CheckPath(_Request, frozen=True):
 
 
 class FindFiles(_Request, frozen=True):
-    """List the files that contain `data`, apart from those that are being watched."""
+    """List the files that contain `data`, apart from those that are being watched.
+
+    Only those are read that have changed `since` a Unix time.
+    """
 
     mounts: NodeMounts
     data: bytes
+    since: float = 0.0
 
 
 class FindMatches(_Request, frozen=True):

@@ -150,6 +150,15 @@ def test_a_miss_lists_the_largest_files(agent, volume):
         damage(agent)
 
 
+def test_a_search_can_skip_the_files_that_have_not_changed(agent, volume):
+    """A program cannot hide a change by setting the file's time back."""
+    (volume / "db").write_bytes(PRICE)
+    os.utime(volume / "db", (0, 0))
+    changed = (volume / "db").stat().st_ctime
+    assert agent.perform(protocol.FindFiles(MOUNTS, PRICE, since=changed))
+    assert not agent.perform(protocol.FindFiles(MOUNTS, PRICE, since=changed + 1))
+
+
 def test_only_a_read_of_the_damaged_page_counts(agent, volume):
     """A read of the page before it, an append to it, and the agent's own search do not."""
     (volume / "db").write_bytes(b"x" * mmap.PAGESIZE + PRICE)

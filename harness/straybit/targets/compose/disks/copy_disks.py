@@ -96,12 +96,15 @@ class CopyDisks:
         """Start an agent that can only read these volumes."""
         return closing(AgentContainer(self.image, names, labels=agent_labels(self._application)))
 
-    def files_with(self, data: bytes) -> dict[str, list[StoredFile]]:
-        """Return the files of each node that contain these bytes. This only reads."""
+    def files_with(self, data: bytes, *, since: float = 0.0) -> dict[str, list[StoredFile]]:
+        """Return the files of each node that contain these bytes. This only reads.
+
+        Files that have not changed `since` a Unix time of the engine are left out.
+        """
         nodes = self.nodes()
         with self.reading(volumes_in(*nodes.values())) as agent:
             return {
-                name: agent.ask(protocol.FindFiles(mounts, data), list[StoredFile])
+                name: agent.ask(protocol.FindFiles(mounts, data, since), list[StoredFile])
                 for name, mounts in nodes.items()
             }
 

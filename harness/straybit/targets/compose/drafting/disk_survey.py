@@ -16,15 +16,16 @@ from straybit.targets.compose.system.host import ComposeHost
 
 
 class DiskSurvey:
-    """Surveys a copy. `ids` are new ones that its stores hold."""
+    """Surveys a copy. `ids` are new ones that its stores have got `since` a Unix time."""
 
     def __init__(
-        self, host: ComposeHost, disks: CopyDisks, *, ids: Collection[bytes], say: Say
+        self, host: ComposeHost, disks: CopyDisks, *, ids: Collection[bytes], since: float, say: Say
     ) -> None:
         self._host = host
         self._services = host.services
         self._disks = disks
         self._ids = ids
+        self._since = since
         self._say = say
 
     def add_to(self, seen: SeenApplication) -> SeenApplication:
@@ -56,7 +57,8 @@ class DiskSurvey:
         if ids:
             self._say("Looking for the new data in the volumes.")
         for id in ids:
-            holders.update(name for name, files in self._disks.files_with(id).items() if files)
+            by_node = self._disks.files_with(id, since=self._since)
+            holders.update(name for name, files in by_node.items() if files)
         if s3 and not working:
             holders.update(filter(self._is_object_server, with_volumes))
         return sorted(map(self._host.node_of, holders))

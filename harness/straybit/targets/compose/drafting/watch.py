@@ -176,6 +176,8 @@ class _Watch:
         self._host = host
         self._description = description
         self._say = say
+        starts = (services.details[name].state.started_unix for name in services.names)
+        self._first_start_unix = min(starts, default=0.0)
         say("Looking for programs that straybit knows.")
         await_first_start(services.application, say)  # a script may only now have begun a server
         self._matches: dict[str, RoleMatch] = {}
@@ -287,7 +289,10 @@ class _Watch:
             return seen
         self._say("Looking for the application's data.")
         shown = self._tryout.shown | self._drivers.shown
-        seen = DiskSurvey(self._host, self._disks, ids=shown.values(), say=self._say).add_to(seen)
+        survey = DiskSurvey(
+            self._host, self._disks, ids=shown.values(), since=self._first_start_unix, say=self._say
+        )
+        seen = survey.add_to(seen)
         return with_data_places(seen, self._host, self._disks)  # this replaces containers
 
     def _announce_writes(self) -> None:
