@@ -120,14 +120,16 @@ def _entries(volumes: Path, mounts: NodeMounts) -> Iterator[NodeFile]:
 
 
 def _descend(folder: NodeFile, mounts: NodeMounts) -> Iterator[NodeFile]:
-    location = folder.root.joinpath(*folder.parts)
-    for child in sorted(location.iterdir()):
+    with os.scandir(folder.root.joinpath(*folder.parts)) as entries:
+        children = sorted(entries, key=lambda child: child.name)
+    for child in children:
         readable_name = os.fsencode(child.name).decode(errors="replace")
         path = f"{folder.path}/{readable_name}"
         if path in mounts:  # another mount hides it from the node
             continue
         with suppress(FileNotFoundError):  # a running node may delete anything
-            entry = NodeFile(path, folder.root, (*folder.parts, child.name), child.lstat())
+            status = child.stat(follow_symlinks=False)
+            entry = NodeFile(path, folder.root, (*folder.parts, child.name), status)
             if stat.S_ISDIR(entry.status.st_mode):
                 yield from _descend(entry, mounts)
             else:
