@@ -48,6 +48,7 @@ FOREIGN = {
     "straybit.pytest_plugin.side_by_side.startup": "pytest",
     "straybit.pytest_plugin.suite_target": "pytest",
     "straybit.pytest_plugin.summary": "pytest",
+    "straybit.pytest_plugin.update_from": "pytest",
     "straybit.pytest_plugin.workers": "pytest",
     "straybit.report.pytest_run": "pytest, and a user's code",
     "straybit.report.suite.items": "pytest, and a user's code",

@@ -85,7 +85,8 @@ class FlagFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     That has taken effect when `query` returns all of `until`.
     """
 
-    arguments: tuple[str, ...]
+    arguments: str
+    """Separated by spaces. Masking only spares a text that stands like this in our own files."""
     run_first: str = ""
     query: str = ""
     until: tuple[str, ...] = ()
@@ -93,7 +94,7 @@ class FlagFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def describe(self) -> str:
         """Return the sentences of the remedy."""
-        flag = " ".join(self.arguments)
+        flag = self.arguments
         if not self.run_first:
             return f"start each server with `{flag}`."
         values = join_phrases([f"`{value}`" for value in self.until])
@@ -146,7 +147,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Return the remedy for the servers in these services, if one is known."""
         if (flag := self.flag) is None:
             return Remedy(self.remedy) if self.remedy else None
-        changes = tuple(StoreFlag(service, flag.arguments) for service in services)
+        changes = tuple(StoreFlag(service, tuple(flag.arguments.split())) for service in services)
         steps = (StoreCommand(one, flag.run_first, flag.query, flag.until) for one in services)
         return Remedy(self.remedy, changes, tuple(steps) if flag.run_first else ())
 

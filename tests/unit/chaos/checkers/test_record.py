@@ -127,7 +127,7 @@ def test_whatever_a_system_reports_can_be_stored(cluster, tmp_path):
 
 @pytest.mark.parametrize(
     ("line", "error"),
-    [('{"schema": 4}', "format 4; upgrade"), ('{"schema": 1, "bud', "line 1 of .* not a history")],
+    [('{"schema": 5}', "format 5; upgrade"), ('{"schema": 1, "bud', "line 1 of .* not a history")],
 )
 def test_another_file_is_not_judged(tmp_path, line, error):
     """A newer format and a torn line each have their own message."""
