@@ -219,12 +219,12 @@ def test_a_changed_write_is_not_stored{suffix}(cluster):
         {expectation}
 """
 ORDER = (
-    NEXT_UPDATE_TEST,
-    KILLED_UPDATE_TEST,
     REBOOT_TEST,
     REBOOT_WITH_STORES_TEST,
     WHOLE_DOWN_TEST,
     ORDERLY_REBOOT_TEST,
+    NEXT_UPDATE_TEST,
+    KILLED_UPDATE_TEST,
     UPDATE_TEST,
     SERVICE_KILL_TEST,
     QUEUE_TEST,
