@@ -6,6 +6,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Any, Protocol
 
+from typing_extensions import override
+
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.link_fault import selects_messages
@@ -53,16 +55,17 @@ class NetworkToxic(Fault):
         self._applied = applied
         self._undo = ExitStack()
 
+    @override
     def apply(self) -> None:
-        """See Fault."""
         self.listed = self._undo.enter_context(self._applied)
 
+    @override
     def receipts(self) -> list[str]:
         """See Fault. Toxiproxy only confirms that it has a toxic."""
         return [" ".join(toxic) for toxic in self.listed]
 
+    @override
     def revert(self) -> None:
-        """See Fault."""
         self._undo.close()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import msgspec
+from typing_extensions import override
 
 from straybit.backends.signals import is_stopping
 from straybit.chaos.faults.fault import Fault
@@ -91,8 +92,8 @@ class ApplicationOutage(Fault):
         self._receipts: list[str] = []
         self._is_down = False
 
+    @override
     def prepare(self) -> None:
-        """See Fault."""
         self._change.prepare()
 
     def apply(self) -> None:
@@ -105,12 +106,12 @@ class ApplicationOutage(Fault):
     def _stop(self) -> None:
         self._change.stop()
 
+    @override
     def receipts(self) -> list[str]:
-        """See Fault."""
         return self._receipts
 
+    @override
     def begin_revert(self) -> str:
-        """See Fault."""
         was_down, self._is_down = self._is_down, False
         return self._change.start() if was_down else ""
 
@@ -119,16 +120,16 @@ class ApplicationOutage(Fault):
         if not is_stopping():
             self.begin_revert()
 
+    @override
     def describe_effect(self) -> str:
-        """See Fault."""
         return self._change.describe_effect()
 
+    @override
     def explain_doubt(self) -> str:
-        """See Fault."""
         return self._change.explain_doubt()
 
+    @override
     def quote_log(self) -> str:
-        """See Fault."""
         return self._change.quote_log()
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 
+from typing_extensions import override
+
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.workload.unique_values import UniqueValues
@@ -40,13 +42,13 @@ class DiskOutage(Fault):
         self._event = event
         self._node = node
 
+    @override
     def prepare(self) -> None:
-        """See Fault."""
         if self._node == self._event.disks.nodes[0]:
             self._event.disks.prepare()
 
+    @override
     def aim(self, workloads: WorkloadSet) -> None:
-        """See Fault."""
         self._event.workloads = workloads
 
     def apply(self) -> None:
@@ -55,8 +57,8 @@ class DiskOutage(Fault):
             self._event.has_happened = True
             self._event.happen()
 
+    @override
     def receipts(self) -> list[str]:
-        """See Fault."""
         return list(filter(None, [self._event.receipts.get(self._node)]))
 
     def revert(self) -> None:

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Any
 
 import msgspec
+from typing_extensions import override
 
 from straybit.backends import BackendError, StillRunningError
 from straybit.chaos.errors import InvalidTrial, Retry
@@ -277,6 +278,6 @@ class CleanStop(_Outage):
         if examiner := self._site.maintenance.examine_stop(self._node):
             self.examiners = (*self.examiners, examiner)
 
+    @override
     def describe_effect(self) -> str:
-        """See Fault."""
         return self._how_killed

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.flips import AttachedLinks, check_flip, toxic_of
@@ -37,6 +38,7 @@ class LinkFault(Fault):
         self.links = (str(flip.link),)
         self.is_control = flip.control
 
+    @override
     def join(self, system: InstrumentedSystem, label: str) -> None:
         """See Fault. Raises FlipIdError for an impossible flip."""
         check_flip(self._flip, system.backend.links)
@@ -51,8 +53,8 @@ class LinkFault(Fault):
         self._has_matched = False
         self._read_errors = ""
 
+    @override
     def apply(self) -> None:
-        """See Fault."""
         try:
             self._toxic.arm(self._proxy, self._toxic_name)
         except BaseException:
@@ -60,8 +62,8 @@ class LinkFault(Fault):
                 self.revert()
             raise
 
+    @override
     def receipts(self) -> list[Receipt]:
-        """See Fault."""
         on_link = self._proxy.receipts(self._toxic.link)
         receipts = [receipt for receipt in on_link if receipt.toxic == self._toxic_name]
         self._has_matched = bool(receipts)
@@ -69,15 +71,15 @@ class LinkFault(Fault):
             self.selects_messages = False
         return list(map(self._without_ack_of_front_proxy, receipts))
 
+    @override
     def revert(self) -> None:
-        """See Fault."""
         if not self._has_matched:
             # Ask now, because the proxy forgets a toxic when it is removed.
             self._read_errors = self._fetch_read_errors()
         self._proxy.remove_toxic(self._toxic.link, self._toxic_name)
 
+    @override
     def explain_miss(self) -> str:
-        """See Fault."""
         lines = [self._why_missed()]
         links = self._system.backend.links
         if isinstance(links, AttachedLinks):

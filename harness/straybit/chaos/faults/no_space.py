@@ -10,6 +10,8 @@ import itertools
 from collections.abc import Iterator, Sequence
 from http import HTTPStatus
 
+from typing_extensions import override
+
 from straybit.chaos.checkers.availability import find_symptoms
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.faults.disk_outage import format_size
@@ -59,19 +61,20 @@ class NoSpace(Fault):
         self._starts_left = 0
         self.own_probe = HealthProbe("exits", self._start_crashed)
 
+    @override
     def prepare(self) -> None:
-        """See Fault."""
         self._disks.prepare()
 
+    @override
     def aim(self, workloads: WorkloadSet) -> None:
-        """See Fault."""
         self._workloads = workloads
 
+    @override
     def apply(self) -> None:
-        """See Fault."""
         self._began = self._clock.now()
         self._receipt = f"{self._host} had {format_size(self._disks.fill(self._free))} free"
 
+    @override
     def await_evidence(self, timeout_s: float, *, is_alone: bool) -> None:
         """See Fault. Failed writes are only a sign if no other fault explains them."""
 
@@ -98,16 +101,16 @@ class NoSpace(Fault):
         while self._clock.now() < deadline and not workloads.must_wait():
             workloads.write_now()
 
+    @override
     def receipts(self) -> list[str]:
-        """See Fault."""
         return [self._receipt]
 
+    @override
     def describe_effect(self) -> str:
-        """See Fault."""
         return f"{self._receipt}, and then {self._sign}" if self._sign else self._receipt
 
+    @override
     def explain_doubt(self) -> str:
-        """See Fault."""
         if self._sign:
             return ""
         return (

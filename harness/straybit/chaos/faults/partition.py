@@ -7,6 +7,8 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from difflib import get_close_matches
 
+from typing_extensions import override
+
 from straybit.backends.processes.shared_links import ANY
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.faults.fault import Fault
@@ -52,23 +54,23 @@ class NetworkCut(Fault):
         self._network = site.network
         self._undo = ExitStack()
 
+    @override
     def apply(self) -> None:
-        """See Fault."""
         self.count_drops = self._undo.enter_context(self._network.cut(self.cut_links))
 
+    @override
     def receipts(self) -> list[str]:
-        """See Fault."""
         dropped = self.count_drops()
         if dropped is None:
             return [f"links that were closed: {len(self.cut_links)}"]
         return [f"packets that were dropped: {dropped}"] if dropped else []
 
+    @override
     def revert(self) -> None:
-        """See Fault."""
         self._undo.close()
 
+    @override
     def explain_miss(self) -> str:
-        """See Fault."""
         return _describe_unfelt(self.cut_links)
 
 

@@ -6,6 +6,7 @@ from collections.abc import Collection
 from contextlib import nullcontext
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
@@ -55,8 +56,8 @@ class PowerCut(DiskEvent):
         self.results: dict[str, CutResult] = {}
         self.doubt = ""
 
+    @override
     def happen(self) -> None:
-        """See DiskEvent."""
         disks = self.disks
         pattern = "|".join(digits_of(unique.run) for unique in self.written)
         with self.workloads.hurrying() if self.workloads else nullcontext():

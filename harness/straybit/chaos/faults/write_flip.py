@@ -16,6 +16,7 @@ from collections import deque
 from collections.abc import Sequence
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.attribution import receiving_node
 from straybit.chaos.errors import UnsupportedError
@@ -43,8 +44,8 @@ WRITE_INTERVAL_S = 0.1
 class WriteFlip(LinkFault):
     """`BitFlip(link, write=True)`. Nothing is read while it waits, since a reply could take it."""
 
+    @override
     def join(self, system: InstrumentedSystem, label: str) -> None:
-        """See Fault."""
         super().join(system, label)
         self._clock = system.backend.clock
         self._checksum = system.checksum
@@ -54,6 +55,7 @@ class WriteFlip(LinkFault):
         self._writes_left = SEARCHED_WRITES
         self._seconds_left = SEARCH_S
 
+    @override
     def provoke(self, workloads: WorkloadSet | None) -> bool:
         """See Fault. Raises UnsupportedError if there is no workload."""
         if self._has_matched:
@@ -86,6 +88,7 @@ class WriteFlip(LinkFault):
             unique.checksum = self._checksum
         return prefix_of(run)
 
+    @override
     def apply(self) -> None:
         """See Fault. The toxic is only added with the first write."""
 
@@ -94,6 +97,7 @@ class WriteFlip(LinkFault):
         self._is_armed = True
         super().apply()
 
+    @override
     def receipts(self) -> list[Receipt]:
         """See Fault. The flip hits only once, so the workload may then go on by itself."""
         receipts = super().receipts()
@@ -106,8 +110,8 @@ class WriteFlip(LinkFault):
         all_copies = tuple(change for receipt in receipts for change in receipt.bytes)
         return [msgspec.structs.replace(receipts[0], bytes=all_copies)]
 
+    @override
     def revert(self) -> None:
-        """See Fault."""
         if self._is_armed:
             self._is_armed = False
             super().revert()

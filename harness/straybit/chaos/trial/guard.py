@@ -11,6 +11,8 @@ from functools import partial
 from typing import Any, Self, TypeVar
 from weakref import WeakSet
 
+from typing_extensions import override
+
 from straybit.causes.records import Advice, Defect
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import TargetError, UnsupportedError
@@ -123,20 +125,22 @@ class Guard(InstrumentedSystem):
         """The trials of the current test."""
         return self._system.trials
 
-    def trial(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Any:  # noqa: ANN401 - as in Managed
-        """See Managed."""
+    @override
+    def trial(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Any:
         return self._system.trial(*flips, title=title, aftershock=aftershock)
 
+    @override
     def apart(self) -> Self:
         """See Managed. It runs one trial at a time."""
         return self
 
+    @override
     def with_checksum(self, checksum: str) -> System:
         """See InstrumentedSystem. It sends no uploads of its own."""
         return self
 
+    @override
     def close(self) -> None:
-        """See System."""
         self._call("close", self._system.close)
 
     @contextmanager
@@ -153,24 +157,24 @@ class Guard(InstrumentedSystem):
         finally:
             _SYSTEMS_IN_USE.discard(self._system)
 
+    @override
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """See System."""
         doubts = list(self.backend.doubts())
         doubts += self._call_for_list("prepare", str, lambda: self._system.prepare(flips))
         self.application_replicas = self._system.application_replicas  # may depend on the flips
         return doubts
 
+    @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """See InstrumentedSystem."""
         self._instruments.add_flips(flips)
         self.application_replicas = self._system.application_replicas
 
+    @override
     def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
-        """See InstrumentedSystem."""
         self._instruments.announce_limits(flips, aftershock=aftershock)
 
+    @override
     def steady(self) -> Iterable[str]:
-        """See System."""
         return list(sentences(self._ask_steady()))
 
     def _ask_steady(self) -> Iterable[Problem]:
@@ -179,8 +183,8 @@ class Guard(InstrumentedSystem):
             self._find_exits(),
         )
 
+    @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
-        """See InstrumentedSystem."""
         if isinstance(self._instruments, _Plain):
             return [HealthProbe(STEADY_PROBE, self._ask_steady)]
         probes = self._instruments.health_probes(is_disrupted=is_disrupted, since=since)
@@ -191,112 +195,113 @@ class Guard(InstrumentedSystem):
             lambda: self._call_for_list("steady", Problem, probe.run), self._find_exits()
         )
 
+    @override
     def is_tampered_with(self) -> bool:
-        """See InstrumentedSystem."""
         return self._instruments.is_tampered_with()
 
+    @override
     def has_unsent_traffic(self) -> bool:
         """See InstrumentedSystem. That depends on the uploads of this trial."""
         return InstrumentedSystem.has_unsent_traffic(self)
 
+    @override
     def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
-        """See InstrumentedSystem."""
         self._instruments.look_for(paths, recorder)
 
+    @override
     def read_rotten_objects(self, recorder: Recorder) -> Iterable[str]:
-        """See InstrumentedSystem."""
         return self._instruments.read_rotten_objects(recorder)
 
+    @override
     def watch_own_data(self) -> Sequence[DataWatch]:
-        """See InstrumentedSystem."""
         return self._instruments.watch_own_data()
 
+    @override
     def watch_update(self) -> UpdateWatch | None:
-        """See InstrumentedSystem."""
         return self._instruments.watch_update()
 
+    @override
     def find_dead(self, since: float) -> Sequence[str]:
-        """See InstrumentedSystem."""
         return self._instruments.find_dead(since)
 
+    @override
     def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
-        """See InstrumentedSystem."""
         return self._instruments.find_hindrances(node, since)
 
+    @override
     def quote_log(self, node: str) -> str:
-        """See InstrumentedSystem."""
         return self._instruments.quote_log(node)
 
+    @override
     def quote_logs_since(self, dependent: str, since: float) -> str:
-        """See InstrumentedSystem."""
         return self._instruments.quote_logs_since(dependent, since)
 
+    @override
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
-        """See InstrumentedSystem."""
         return self._instruments.describe_reaction(check, receipt)
 
+    @override
     def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
-        """See InstrumentedSystem."""
         return self._instruments.describe_reaction_to_rot(check, receipt)
 
+    @override
     def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
-        """See InstrumentedSystem."""
         return self._instruments.suggest_checks(history)
 
+    @override
     def trace_writes(self, history: TrialHistory) -> WriteTrace:
-        """See InstrumentedSystem."""
         return self._instruments.trace_writes(history)
 
+    @override
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
-        """See InstrumentedSystem."""
         return self._instruments.explain_risks(history, risks)
 
+    @override
     def find_update(self) -> PendingUpdate:
-        """See InstrumentedSystem."""
         return self._instruments.find_update()
 
+    @override
     def describe_pending_update(self) -> str:
-        """See InstrumentedSystem."""
         return self._instruments.describe_pending_update()
 
+    @override
     def find_defects(self) -> Sequence[Defect]:
-        """See InstrumentedSystem."""
         return self._instruments.find_defects()
 
+    @override
     def find_gaps(self) -> Sequence[Gap]:
-        """See InstrumentedSystem."""
         return self._instruments.find_gaps()
 
+    @override
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
-        """See InstrumentedSystem."""
         return self._instruments.missing_logs(nodes, check)
 
+    @override
     def limits_reached(self, since: float) -> Sequence[str]:
-        """See InstrumentedSystem."""
         return self._instruments.limits_reached(since)
 
+    @override
     def note_disturbance(self) -> None:
-        """See InstrumentedSystem."""
         self._instruments.note_disturbance()
 
+    @override
     def remember_damage(self) -> None:
-        """See InstrumentedSystem."""
         self._instruments.remember_damage()
 
+    @override
     def alarms(self) -> Iterable[tuple[str, str]]:
-        """See Managed."""
         return self._system.alarms()
 
+    @override
     def why_blind(self, check: str) -> str:
-        """See Managed."""
         return self._system.why_blind(check)
 
+    @override
     def is_beyond_recovery(self) -> bool:
-        """See Managed."""
         return self._system.is_beyond_recovery()
 
+    @override
     def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:
-        """See Managed."""
         return self._system.replay_command(flips, budgets)
 
     def why_no_alarm(self) -> str:
@@ -305,19 +310,19 @@ class Guard(InstrumentedSystem):
             "only the model of S3 has alarms; use expect_detected(by=NAME) for your own checks"
         )
 
+    @override
     def drive(self, link: str) -> Iterable[Answer]:
-        """See System."""
         drive_link = partial(self._system.drive, link)
         return self._unless_crashed(lambda: self._call_for_list("drive", Answer, drive_link), ())
 
+    @override
     def reread(self) -> Iterable[Answer]:
-        """See System."""
         return self._unless_crashed(
             lambda: self._call_for_list("reread", Answer, self._system.reread), ()
         )
 
+    @override
     def notices(self) -> Iterable[Notice]:
-        """See System."""
         notices = self._call_for_list("notices", Notice, self._system.notices)
         now = self.backend.clock.now()
         for notice in notices:
@@ -328,36 +333,36 @@ class Guard(InstrumentedSystem):
                 )
         return notices
 
+    @override
     def golden(self) -> State:
-        """See System."""
         return self._call_for_state(self._system.golden)
 
+    @override
     def state(self) -> State:
-        """See System."""
         return self._unless_crashed(lambda: self._call_for_state(self._system.state), {})
 
+    @override
     def sampling_in_background(self, keep: Callable[[State], None]) -> AbstractContextManager[None]:
-        """See Managed."""
         return self._system.sampling_in_background(keep)
 
+    @override
     def felt(self, receipt: Receipt) -> float | None:
-        """See System."""
         return self._call("felt", lambda: self._system.felt(receipt))
 
+    @override
     def came(self, link: str) -> str:
-        """See System."""
         return self._call("came", lambda: self._system.came(link))
 
+    @override
     def lost(self) -> Iterable[str]:
-        """See System."""
         return self._call_for_list("lost", str, self._system.lost)
 
+    @override
     def go_on(self) -> Iterator[Step]:
-        """See System."""
         return self._call_for_steps("go_on", self._system.go_on)
 
+    @override
     def aftershock(self) -> Iterator[Step]:
-        """See System."""
         return self._call_for_steps("aftershock", self._system.aftershock)
 
     def _call(self, method: str, call: Callable[[], T]) -> T:

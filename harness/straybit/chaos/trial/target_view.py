@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
+from typing_extensions import override
+
 from straybit.backends.target_host import TargetHost
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.history.problems import sentences
@@ -63,8 +65,8 @@ class TargetView(Guard):
         elif self.checks and self._endpoints.by_service:
             self.checks = (*self.checks, *S3_CHECKS)
 
+    @override
     def with_checksum(self, checksum: str) -> TargetView:
-        """See InstrumentedSystem."""
         if checksum != DEFAULT_CHECKSUM:
             if self._workload is not None:
                 raise UnsupportedError(CHECKSUM_WITH_WORKLOAD)
@@ -81,8 +83,8 @@ class TargetView(Guard):
             announce=self._announce,
         )
 
+    @override
     def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
-        """See InstrumentedSystem."""
         if aftershock and type(self._system).aftershock is System.aftershock:
             self._announce(
                 "aftershock=True restarts nothing, because this target defines no aftershock. "
@@ -94,8 +96,8 @@ class TargetView(Guard):
     def _s3_services(self) -> list[str]:
         return list(self._endpoints.by_service) if self._only_uploads else self._endpoints.automatic
 
+    @override
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """See System."""
         doubts = list(super().prepare(flips))
         if self._custom_probe is None:
             doubts += sentences(self._endpoints.probe_every_server(self._s3_services))
@@ -107,6 +109,7 @@ class TargetView(Guard):
         self.uploads = None
         return self._plan_uploads(flips)
 
+    @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
         """See InstrumentedSystem. Raises InvalidTrial if uploads fail without them."""
         super().add_flips(flips)
@@ -132,14 +135,15 @@ class TargetView(Guard):
                 self._announce(line)
         return failures
 
+    @override
     def steady(self) -> Iterable[str]:
-        """See System."""
         if self._custom_probe is not None:
             with not_the_tests_own():
                 return list(self._custom_probe())
         failures = self._endpoints.probe_every_server(self._s3_services)
         return list(sentences(failures)) or super().steady()
 
+    @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
         """See InstrumentedSystem. The history names the dependents even if nothing probes them."""
         probes = list(super().health_probes(is_disrupted=is_disrupted, since=since))
@@ -155,8 +159,8 @@ class TargetView(Guard):
             probes.append(HealthProbe("uploads", every_server, is_symptom=False))
         return probes
 
+    @override
     def drive(self, link: str) -> Iterable[Answer]:
-        """See System."""
         if self._workload is not None:
             with not_the_tests_own():
                 return list(self._workload.step() or ())
@@ -166,24 +170,24 @@ class TargetView(Guard):
         self.uploads.step()
         return () if self._only_uploads else super().drive(link)
 
+    @override
     def reread(self) -> Iterable[Answer]:
-        """See System."""
         answers = list(super().reread())
         if self._workload is not None:
             with not_the_tests_own():
                 answers += self._workload.reread() or ()
         return answers
 
+    @override
     def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
-        """See InstrumentedSystem."""
         self._endpoints.look_for(paths, recorder)
 
+    @override
     def notices(self) -> Iterable[Notice]:
-        """See System."""
         return [*super().notices(), *self._endpoints.take_rejections()]
 
+    @override
     def why_blind(self, check: str) -> str:
-        """See System."""
         if not self._s3_services or self._workload is not None:
             return ""
         # If a client sends two checksums, most servers don't say which one failed.

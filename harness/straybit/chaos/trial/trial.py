@@ -9,6 +9,7 @@ from types import TracebackType
 from typing import Self
 
 import msgspec
+from typing_extensions import override
 
 from straybit.backends import BackendError
 from straybit.chaos.checkers.data.catalog import check_workloads
@@ -247,6 +248,7 @@ class Trial(StoreTrial):
             self._check_recovered(self.recovery_limit_s)
         self._check_promises()
 
+    @override
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
         self.record = with_expected(super().finish(sticky=sticky), self._expected)

@@ -9,6 +9,8 @@ from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
 from typing import Any
 
+from typing_extensions import override
+
 from straybit.causes.records import Advice, Defect
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import InvalidTrial, TrialFailed
@@ -205,8 +207,8 @@ class Trials(SharedState):
         return tuple(repair.recovery for repair in self.repairs if repair.recovery)
 
     @property
+    @override
     def histories(self) -> list[TrialHistory]:
-        """See SharedState."""
         histories = [trial.history for trial in self.made if trial.begun]
         histories += [repair.history for repair in self.repairs]
         return sorted(histories, key=lambda history: history.start)

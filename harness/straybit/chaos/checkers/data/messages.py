@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, lru_cache, partial
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.availability import has_every_write_failed
 from straybit.chaos.checkers.damage import is_receiver
@@ -36,8 +37,8 @@ class MessageFindings(DataFindings):
     promises = tuple(_CHECKS)
 
     @property
+    @override
     def layouts(self) -> list[StoreLayout]:
-        """See DataFindings."""
         return self.history.layouts_of(DataModel.MESSAGES)
 
     @cached_property
@@ -57,12 +58,12 @@ class MessageFindings(DataFindings):
     # -- harm --------------------------------------------------------------------------------------
 
     @cached_property
+    @override
     def harm(self) -> list[str]:
-        """See DataFindings."""
         return self._lines(partial(wording.describe_harm, fault_at=fault_began_at(self.history)))
 
+    @override
     def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
-        """See DataFindings."""
         for topic in self._topics:
             for key in topic.lost - topic.changed:
                 is_old = topic.sent[key].completed < topic.layout.first_event
@@ -72,20 +73,20 @@ class MessageFindings(DataFindings):
             if topic.strays:
                 yield topic.layout, Risk.WRONG_DATA
 
+    @override
     def wrong_nodes(self) -> list[str]:
-        """See DataFindings."""
         return [node for topic in self._topics for node in topic.wrong_nodes]
 
+    @override
     def count_copies(self) -> int:
-        """See DataFindings."""
         return max(
             len(topic.copies) if topic.layout.reads_own_copies else bool(topic.intact)
             for topic in self._topics
         )
 
     @property
+    @override
     def unread(self) -> list[Problem]:
-        """See DataFindings."""
         return [
             unread_in(self.history, topic.layout.name, line)
             for topic in self._topics
@@ -93,8 +94,8 @@ class MessageFindings(DataFindings):
         ]
 
     @property
+    @override
     def doubt(self) -> str:
-        """See DataFindings."""
         fault_at = fault_began_at(self.history)
         for topic in self._topics if self.history.periods else ():
             if self._must_serve(topic) and not promises.has_met_fault(topic, fault_at):
@@ -106,8 +107,8 @@ class MessageFindings(DataFindings):
         down = {rot.receipt.node for rot in self.history.rot if rot.is_down}
         return bool(topic.layout.last_audit) and not down.issuperset(topic.layout.writers)
 
+    @override
     def describe_stalls(self) -> list[str]:
-        """See DataFindings."""
         return self._lines(self._describe_stall)
 
     def _describe_stall(self, topic: TopicFindings) -> Iterator[str]:
@@ -118,23 +119,24 @@ class MessageFindings(DataFindings):
             yield "no new message is acknowledged"
         yield from wording.describe_stuck_consumers(topic)
 
+    @override
     def find_unreadable(self) -> Iterator[Problem]:
-        """See DataFindings."""
         for topic in self._topics:
             for node, error in topic.unreadable.items():
                 yield Problem.unreadable(node, error)
 
+    @override
     def describe_unseen_returns(self) -> Iterable[str]:
         """See DataFindings. A node may refuse to read a damaged file."""
         return () if self.history.away or self.history.rot else sentences(self.find_unreadable())
 
+    @override
     def read_times(self) -> Iterator[float]:
-        """See DataFindings."""
         for topic in self._topics:
             yield from (one.began for one in filter(None, [*topic.pages, topic.backlog]))
 
+    @override
     def describe_escapes(self) -> Iterator[str]:
-        """See DataFindings."""
         for topic in self._topics:
             has_reached_client = topic.dropped or not topic.delivered.isdisjoint(topic.strays)
             is_local = all(is_receiver(self.history, node) for node in topic.wrong_nodes)
@@ -143,8 +145,8 @@ class MessageFindings(DataFindings):
 
     # -- what was checked --------------------------------------------------------------------------
 
+    @override
     def describe(self) -> tuple[list[str], list[str]]:
-        """See DataFindings."""
         problems = [*self.harm, *sentences(self.unread)]
         remarks = [] if problems else self._lines(lambda topic: [wording.describe_intact(topic)])
         for topic in self._topics:
@@ -155,8 +157,8 @@ class MessageFindings(DataFindings):
             remarks += [f"{node} was not read: {why}" for node, why in _not_read(topic).items()]
         return problems, remarks
 
+    @override
     def find_gaps(self) -> dict[str, str]:
-        """See DataFindings."""
         gaps = {}
         for topic in self._topics:
             if topic.layout.why_stopped:
@@ -166,8 +168,8 @@ class MessageFindings(DataFindings):
             gaps |= {f"reads through {node}": why for node, why in _not_read(topic).items()}
         return gaps
 
+    @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """See DataFindings."""
         topics = self._topics
         lanes = [lane for topic in topics for lane in draw_topic(topic, zero=context.zero)]
         writes = (StoreLog(topic.layout, topic.sends) for topic in topics)
@@ -186,12 +188,13 @@ class MessageFindings(DataFindings):
     def _check(self, promise: Promise) -> PromiseCheck:
         return _CHECKS[promise](self._topics, fault_began_at(self.history))
 
+    @override
     def stores_without(self, promise: Promise) -> list[str]:
         """See DataFindings. A queue has no offsets."""
         return [layout.name for layout in self.layouts if layout.is_queue]
 
+    @override
     def require(self, promise: Promise) -> None:
-        """See DataFindings."""
         check = self._check(promise)
         if check.verdict is PromiseVerdict.BROKEN:
             raise TrialFailed(f"The promise of {check.name} was broken {check.reason}")

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from functools import cached_property
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.data.protocol import (
     EXPIRED,
@@ -40,8 +41,8 @@ class HotKeyFindings(DataFindings):
     promises = tuple(_CHECKS)
 
     @property
+    @override
     def layouts(self) -> list[StoreLayout]:
-        """See DataFindings."""
         return self.history.layouts_of(DataModel.MIXED)
 
     @cached_property
@@ -49,8 +50,8 @@ class HotKeyFindings(DataFindings):
         return list(map(check_keys, hot_key_logs(self.history)))
 
     @cached_property
+    @override
     def harm(self) -> list[str]:
-        """See DataFindings."""
         return [
             self._about(keys, line)
             for keys in self._stores
@@ -60,43 +61,43 @@ class HotKeyFindings(DataFindings):
     def _about(self, keys: KeyFindings, line: str) -> str:
         return about_store(self.history, keys.store.layout.name, line)
 
+    @override
     def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
-        """See DataFindings."""
         for keys in self._stores:
             for harm in keys.harm:
                 risk = Risk.WRONG_DATA if harm is Harm.INVENTED else Risk.LOST_WRITES
                 yield keys.store.layout, risk
 
     @property
+    @override
     def unread(self) -> list[Problem]:
-        """See DataFindings."""
         return [self._unread(keys, keys.describe_unread()) for keys in self._stores if keys.unread]
 
     def _unread(self, keys: KeyFindings, line: str) -> Problem:
         return unread_in(self.history, keys.store.layout.name, line)
 
+    @override
     def find_unreadable(self) -> Iterator[Problem]:
-        """See DataFindings."""
         for keys in self._stores:
             for node, error in keys.errors.items():
                 yield self._unread(keys, f"some hot keys cannot be read through {node}: {error}")
 
+    @override
     def read_times(self) -> Iterator[float]:
-        """See DataFindings."""
         return (read.began for read in self.history.log if read.origin is Origin.MIXED)
 
+    @override
     def describe_escapes(self) -> list[str]:
-        """See DataFindings."""
         return [f"the damage reached a client: {harm}" for harm in self.harm]
 
+    @override
     def describe(self) -> tuple[list[str], list[str]]:
-        """See DataFindings."""
         problems = [*self.harm, *sentences(self.unread)]
         remarks = [] if problems else [describe_intact(self._stores)]
         return problems, remarks + [line for keys in self._stores for line in keys.describe_gaps()]
 
+    @override
     def find_gaps(self) -> dict[str, str]:
-        """See DataFindings."""
         gaps: dict[str, str] = {}
         for keys in self._stores:
             layout = keys.store.layout
@@ -107,19 +108,19 @@ class HotKeyFindings(DataFindings):
                 gaps["older hot keys"] = EXPIRED
         return gaps
 
+    @override
     def require(self, promise: Promise) -> None:
-        """See DataFindings."""
         findings = _CHECKS[promise](self.history)
         if findings.verdict is PromiseVerdict.BROKEN:
             raise TrialFailed(f"The promise of {findings.name} was broken {findings.reason}")
         if findings.verdict is PromiseVerdict.UNCHECKED:
             raise InvalidTrial(f"no verdict on {findings.name}: {findings.reason}")
 
+    @override
     def needs_longer_fault(self) -> bool:
-        """See DataFindings."""
         return promises.needs_more_reads(self.history)
 
+    @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """See DataFindings."""
         hot_keys = check_hot_keys(self.history, context.outcome, zero=context.zero)
         return msgspec.structs.replace(check, hot_keys=hot_keys)

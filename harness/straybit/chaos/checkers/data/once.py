@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.application_writes import describe_harm, describe_late
 from straybit.chaos.checkers.availability import has_every_write_failed
@@ -46,8 +47,8 @@ class WriteOnceFindings(DataFindings):
     promises = (Promise.FRESH_READS, Promise.NO_DUPLICATES)
 
     @property
+    @override
     def layouts(self) -> list[StoreLayout]:
-        """See DataFindings."""
         return self.history.layouts_of(DataModel.ONCE)
 
     @cached_property
@@ -62,8 +63,8 @@ class WriteOnceFindings(DataFindings):
     # -- harm --------------------------------------------------------------------------------------
 
     @property
+    @override
     def harm(self) -> list[str]:
-        """See DataFindings."""
         return self._describe_problems(one for one in self.ledgers if one.has_wrong_data)
 
     @property
@@ -72,8 +73,8 @@ class WriteOnceFindings(DataFindings):
         stores = zip(self.layouts, self.ledgers, strict=True)
         return self._describe_problems(one for layout, one in stores if layout.is_application)
 
+    @override
     def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
-        """See DataFindings."""
         for layout, ledger in zip(self.layouts, self.ledgers, strict=True):
             for write in ledger.lost:
                 is_old = write.completed < layout.first_event
@@ -85,17 +86,17 @@ class WriteOnceFindings(DataFindings):
             if ledger.changed:
                 yield layout, Risk.WRONG_DATA
 
+    @override
     def wrong_nodes(self) -> list[str]:
-        """See DataFindings."""
         return [node for ledger in self.ledgers for node in ledger.wrong_nodes]
 
+    @override
     def count_copies(self) -> int:
-        """See DataFindings."""
         return max(len(ledger.read_through) for ledger in self.ledgers)
 
     @property
+    @override
     def unread(self) -> list[Problem]:
-        """See DataFindings."""
         return [
             unread_in(self.history, ledger.store, line)
             for ledger in self.ledgers
@@ -104,8 +105,8 @@ class WriteOnceFindings(DataFindings):
         ]
 
     @property
+    @override
     def late(self) -> list[str]:
-        """See DataFindings."""
         lines = map(describe_late, self._logs, self.ledgers)
         stores = zip(self.ledgers, lines, strict=True)
         return [about_store(self.history, ledger.store, line) for ledger, line in stores if line]
@@ -124,11 +125,12 @@ class WriteOnceFindings(DataFindings):
             return describe_harm(log, ledger, fault_at)
         return describe_problems(ledger, fault_at)
 
+    @override
     def find_unreadable(self) -> Iterator[Problem]:
-        """See DataFindings."""
         for log in self._logs:
             yield from _find_unreadable(log)
 
+    @override
     def describe_unseen_returns(self) -> Iterator[str]:
         """See DataFindings. Such a node may have lost everything.
 
@@ -141,12 +143,12 @@ class WriteOnceFindings(DataFindings):
             if not may_refuse or has_only_workload_noticed(history):
                 yield from sentences(_find_unreadable(log))
 
+    @override
     def read_times(self) -> list[float]:
-        """See DataFindings."""
         return [read.began for log in self._logs for read in log.audit.values()]
 
+    @override
     def describe_escapes(self) -> Iterator[str]:
-        """See DataFindings."""
         for ledger in self.ledgers:
             nodes = ledger.wrong_nodes
             is_local = nodes and all(is_receiver(self.history, node) for node in nodes)
@@ -156,8 +158,8 @@ class WriteOnceFindings(DataFindings):
 
     # -- what was checked --------------------------------------------------------------------------
 
+    @override
     def describe(self) -> tuple[list[str], list[str]]:
-        """See DataFindings."""
         ledgers = [one for log, one in zip(self._logs, self.ledgers, strict=True) if log.audit]
         duplicates = list(filter(None, map(describe_duplicates, self._logs)))
         if not any(ledger.acknowledged for ledger in ledgers):
@@ -208,8 +210,8 @@ class WriteOnceFindings(DataFindings):
         stores = zip(self.layouts, self.ledgers, strict=True)
         return [ledger for layout, ledger in stores if layout.is_cache and ledger.expired]
 
+    @override
     def find_gaps(self) -> dict[str, str]:
-        """See DataFindings."""
         gaps = {}
         for layout, ledger in zip(self.layouts, self.ledgers, strict=True):
             for node in shards_of(layout):
@@ -224,8 +226,8 @@ class WriteOnceFindings(DataFindings):
                 gaps["older writes"] = EXPIRED
         return gaps
 
+    @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """See DataFindings."""
         history = self.history
         intact = {write.invoked for ledger in self.ledgers for write in ledger.intact}
         repeated = len(intact & context.counted)
@@ -243,14 +245,15 @@ class WriteOnceFindings(DataFindings):
 
     # -- promises ----------------------------------------------------------------------------------
 
+    @override
     def stores_without(self, promise: Promise) -> list[str]:
         """See DataFindings. A read by key has one answer, however often the write was applied."""
         if promise is not Promise.NO_DUPLICATES:
             return []
         return [log.layout.name for log in self._logs if not log.listings]
 
+    @override
     def require(self, promise: Promise) -> None:
-        """See DataFindings."""
         if promise is Promise.NO_DUPLICATES:
             self._require_no_duplicates()
         else:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.data.own_files import (
     NO_DATA_YET,
@@ -41,15 +42,15 @@ class OwnDataFindings(DataFindings):
     checker = "own-data"
 
     @property
+    @override
     def layouts(self) -> list[StoreLayout]:
-        """See DataFindings."""
         history = self.history
         checked = {check.store for check in history.own_data}
         return [one for one in history.usual_layouts if one.name in checked]
 
     @property
+    @override
     def has_checked(self) -> bool:
-        """See DataFindings."""
         return bool(self.layouts) or any(check.service for check in self.history.own_data)
 
     @cached_property
@@ -74,13 +75,13 @@ class OwnDataFindings(DataFindings):
         return lines
 
     @property
+    @override
     def harm(self) -> list[str]:
-        """See DataFindings."""
         return self._lines(Risk.LOST_OLD_DATA, Risk.WRONG_DATA)
 
     @property
+    @override
     def unread(self) -> list[Problem]:
-        """See DataFindings."""
         harms = [harm for harm in self.proven if harm.risk is Risk.NO_RECOVERY]
         lines = self._lines(Risk.NO_RECOVERY)
         return [
@@ -88,31 +89,35 @@ class OwnDataFindings(DataFindings):
             for harm, line in zip(harms, lines, strict=False)  # the last line may stand for several
         ]
 
+    @override
     def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
-        """See DataFindings."""
         for layout in self.layouts:
             for harm in self.proven:
                 if harm.store == layout.name and harm.risk is not Risk.NO_RECOVERY:
                     yield layout, harm.risk
 
+    @override
     def find_risks(self) -> list[Risk]:
         """See DataFindings. The files of a service are in no store."""
         return [harm.risk for harm in self.proven if harm.risk is not Risk.NO_RECOVERY]
 
+    @override
     def find_unreadable(self) -> list[Problem]:
         """See DataFindings. The workload reports a node that cannot be read at all."""
         return []
 
+    @override
     def read_times(self) -> list[float]:
         """See DataFindings. Only a read that found harm shows that the recovery had not ended."""
         harmed = {harm.store for harm in self.proven}
         checks = [check for check in self.history.own_data if check.store in harmed]
         return [check.read_at for check in checks if check.read_at is not None]
 
+    @override
     def describe_escapes(self) -> list[str]:
-        """See DataFindings."""
         return self.harm
 
+    @override
     def describe(self) -> tuple[list[str], list[str]]:
         """See DataFindings. The notes of `add_to` say how much was checked."""
         problems = [*self.harm, *sentences(self.unread)]
@@ -121,15 +126,17 @@ class OwnDataFindings(DataFindings):
         is_alone = not (problems or self.history.workloads)
         return problems, ["no loss of your own data was found"] if is_alone else []
 
+    @override
     def find_gaps(self) -> dict[str, str]:
         """See DataFindings. A storm shows the notes of `add_to`, too."""
         return {}
 
+    @override
     def require(self, promise: Promise) -> None:
         """See DataFindings. It has no promises."""
 
+    @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """See DataFindings."""
         checks = self.history.own_data
         amounts = {
             one.store: describe_files(one) or describe_values(one) or _describe_amount(one)

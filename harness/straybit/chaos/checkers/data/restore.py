@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from functools import cached_property
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.data.own import name_datasets
 from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext, Risk
@@ -45,11 +46,12 @@ class RestoreFindings(DataFindings):
         return find_restores(self.history)
 
     @property
+    @override
     def layouts(self) -> list[StoreLayout]:
-        """See DataFindings."""
         return [restore.log.layout for restore in self.restores]
 
     @property
+    @override
     def has_checked(self) -> bool:
         """See DataFindings. A whole application may have no workload."""
         return self.history.has_restore
@@ -71,22 +73,22 @@ class RestoreFindings(DataFindings):
     # -- harm --------------------------------------------------------------------------------------
 
     @property
+    @override
     def harm(self) -> list[str]:
-        """See DataFindings."""
         harms = self._find_harm()
         lines = [about_store(self.history, layout.name, line) for layout, _, line in harms]
         return [*filter(None, [self._describe_total_loss()]), *lines]
 
+    @override
     def find_risks(self) -> list[Risk]:
-        """See DataFindings."""
         return [Risk.LOST_WRITES] * bool(self._describe_total_loss()) + super().find_risks()
 
+    @override
     def find_risks_by_store(self) -> list[tuple[StoreLayout, Risk]]:
-        """See DataFindings."""
         return [(layout, risk) for layout, risk, _ in self._find_harm()]
 
+    @override
     def summarize(self, risk: Risk) -> str:
-        """See DataFindings."""
         if risk is Risk.WRONG_DATA:
             return "the restored data was not of one moment"
         return "the restore brought back none of the writes"
@@ -145,8 +147,8 @@ class RestoreFindings(DataFindings):
             yield from _doubt_age(self._whole, "the restored data")
 
     @property
+    @override
     def doubt(self) -> str:
-        """See DataFindings."""
         doubts = list(self._find_doubts())
         if doubts:
             return doubts[0]
@@ -163,14 +165,14 @@ class RestoreFindings(DataFindings):
         seeded = [one for one in changes if one.was_seeded and one.was_restored is was_restored]
         return name_datasets([change.dataset for change in seeded]) if seeded else ""
 
+    @override
     def describe_escapes(self) -> list[str]:
-        """See DataFindings."""
         return self.harm
 
     # -- what was checked --------------------------------------------------------------------------
 
+    @override
     def describe(self) -> tuple[list[str], list[str]]:
-        """See DataFindings."""
         lines = [line for restore in self.restores for line in self._measure(restore)]
         if (took_s := check_recovery(self.history).at_most_s) is not None and self._whole:
             lines.insert(0, f"the restore of everything took {format_duration(took_s)}")
@@ -196,8 +198,8 @@ class RestoreFindings(DataFindings):
             line = f"its moment and the lost time were not checked: {_ONLY_OWN_DATA}"
             yield about_store(self.history, restore.log.layout.name, line)
 
+    @override
     def find_gaps(self) -> dict[str, str]:
-        """See DataFindings."""
         gaps = {}
         if self.history.backup and self.history.backup.lacks_restart:
             gaps["a restart on the restored data"] = "the application took too long to work at all"
@@ -212,26 +214,27 @@ class RestoreFindings(DataFindings):
                 gaps["a checkpoint during the backup"] = restore.backup.why_calm
         return gaps
 
+    @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """See DataFindings."""
         known = [restore.lost_s for restore in self.restores if restore.lost_s is not None]
         return msgspec.structs.replace(check, lost_s=round(max(known), 3) if known else None)
 
     # -- what the other checkers answer ------------------------------------------------------------
 
     @property
+    @override
     def unread(self) -> list[Problem]:
-        """See DataFindings."""
         return []
 
+    @override
     def find_unreadable(self) -> list[Problem]:
-        """See DataFindings."""
         return []
 
+    @override
     def read_times(self) -> list[float]:
-        """See DataFindings."""
         return []
 
+    @override
     def require(self, promise: Promise) -> None:
         """See DataFindings. It has no promises."""
 

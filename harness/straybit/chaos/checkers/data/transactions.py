@@ -7,6 +7,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.data.protocol import (
     ISOLATION_LEVELS,
@@ -58,8 +59,8 @@ class TransactionFindings(DataFindings):
     promises = (Promise.ISOLATION, *ISOLATION_LEVELS)
 
     @property
+    @override
     def layouts(self) -> list[StoreLayout]:
-        """See DataFindings."""
         return self.history.layouts_of(DataModel.TRANSACTIONS)
 
     @property
@@ -71,6 +72,7 @@ class TransactionFindings(DataFindings):
     # -- harm --------------------------------------------------------------------------------------
 
     @property
+    @override
     def harm(self) -> list[str]:
         """See DataFindings. The worst case is told in full."""
         lines = []
@@ -95,24 +97,25 @@ class TransactionFindings(DataFindings):
     def _explain(self, case: Case) -> IsolationCase:
         return explain_case(case, self.history.start)
 
+    @override
     def find_risks_by_store(self) -> Iterator[tuple[StoreLayout, Risk]]:
-        """See DataFindings."""
         for store in self._stores:
             for case in store.forbidden:
                 is_loss = case.anomaly in _OF_A_LOSS and store.findings.lacking
                 yield store.layout, Risk.LOST_WRITES if is_loss else Risk.WRONG_DATA
 
+    @override
     def summarize(self, risk: Risk) -> str:
-        """See DataFindings."""
         if risk is Risk.LOST_WRITES:
             return "transactions that had been committed were missing"
         return "straybit's own transactions broke the promise of their isolation level"
 
+    @override
     def wrong_nodes(self) -> list[str]:
-        """See DataFindings."""
         return [node for store in self._stores for node in store.findings.lacking]
 
     @property
+    @override
     def doubt(self) -> str:
         """See DataFindings. A round of a storm may be short, and has other things to check."""
         alone = (store for store in self._stores if not store.layout.is_in_storm)
@@ -125,31 +128,32 @@ class TransactionFindings(DataFindings):
         return about_store(self.history, store.layout.name, line)
 
     @property
+    @override
     def unread(self) -> list[Problem]:
-        """See DataFindings."""
         return [
             unread_in(self.history, layout.name, f"{found.unread:,} lists could not be read")
             for layout, found in self._stores
             if found.unread and layout.last_audit and set(layout.readers) - set(layout.left_down)
         ]
 
+    @override
     def find_unreadable(self) -> list[Problem]:
         """See DataFindings. The usual workload reports a node that cannot be read at all."""
         return []
 
+    @override
     def read_times(self) -> Iterator[float]:
-        """See DataFindings."""
         own = (one for one in self.history.log if one.origin is Origin.TRANSACTIONS)
         return (read.began for read in own if read.stage is TrialStage.RECOVERY)
 
+    @override
     def describe_escapes(self) -> list[str]:
-        """See DataFindings."""
         return [f"the damage reached a client: {harm}" for harm in self.harm]
 
     # -- what was checked --------------------------------------------------------------------------
 
+    @override
     def describe(self) -> tuple[list[str], list[str]]:
-        """See DataFindings."""
         problems = [*(harm.partition("\n")[0] for harm in self.harm), *sentences(self.unread)]
         remarks = []
         for store in self._stores:
@@ -164,13 +168,13 @@ class TransactionFindings(DataFindings):
             remarks += filter(None, [store.layout.why_stopped])
         return problems, remarks
 
+    @override
     def find_gaps(self) -> dict[str, str]:
-        """See DataFindings."""
         reasons = [layout.why_stopped for layout in self.layouts if layout.why_stopped]
         return {"further transactions": reasons[0]} if reasons else {}
 
+    @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """See DataFindings."""
         return msgspec.structs.replace(check, isolation=tuple(map(self._record, self._stores)))
 
     def _record(self, store: _Checked) -> IsolationCheck:
@@ -195,8 +199,8 @@ class TransactionFindings(DataFindings):
 
     # -- promises ----------------------------------------------------------------------------------
 
+    @override
     def require(self, promise: Promise) -> None:
-        """See DataFindings."""
         for store in self._stores:
             isolation = store.layout.isolation
             level = ISOLATION_LEVELS.get(promise, isolation.level)
@@ -208,6 +212,7 @@ class TransactionFindings(DataFindings):
         if doubt := next(filter(None, map(self._describe_doubt, self._stores)), ""):
             raise InvalidTrial(doubt)
 
+    @override
     def needs_longer_fault(self) -> bool:
         """See DataFindings. A fault may keep the store from committing anything."""
         if any(period.is_outage for period in self.history.periods):

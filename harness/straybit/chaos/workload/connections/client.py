@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, Protocol
 
+from typing_extensions import override
+
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.isolation import STANDARD_LEVELS, Isolation, parse_level
 from straybit.chaos.workload.connections.calls import ClientCalls
@@ -85,27 +87,28 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
         self._client: Any = client
         self._calls = ClientCalls(client, timeout_s)
 
+    @override
     def put(self, key: str, value: bytes) -> None:
-        """See KeyConnection."""
         self._calls.run("write", partial(self._client.write, key, value))
 
+    @override
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See BatchReader."""
         return self._calls.run("read", lambda: _as_values(self._client.read(keys)))
 
+    @override
     def get(self, key: str) -> bytes | None:
-        """See KeyConnection."""
         return self.read([key]).get(key)
 
+    @override
     def delete(self, key: str) -> None:
-        """See Deleter."""
         self._calls.run("delete", partial(self._client.delete, key))
 
+    @override
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See ConditionalWriter."""
         if not self._calls.run("write_if", partial(self._client.write_if, key, value, expected)):
             raise UnmetError("write_if did not return True")
 
+    @override
     def isolation(self) -> Isolation:
         """See Transactor. Raises TargetError."""
         level = parse_level(str(getattr(self._client, "isolation", "")))
@@ -114,6 +117,7 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
             raise TargetError(f"a client with `transact` needs an `isolation`, one of {names}")
         return Isolation(level=level, levels=STANDARD_LEVELS)
 
+    @override
     def transact(self, steps: Sequence[ListStep], level: str) -> Committed:
         """See Transactor. The client has only one level."""
         is_replica = bool(getattr(self._client, "is_replica", False))
@@ -129,12 +133,12 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
             raise ValueError(f"transact returned {len(results)} lists for {read_count} reads")
         return Committed([list(map(int, values or ())) for values in results], is_replica)
 
+    @override
     def read_lists(self, names: Sequence[str]) -> Committed:
-        """See Transactor."""
         return self.transact([(name, None) for name in names], self.isolation().level)
 
+    @override
     def close(self) -> None:
-        """See Connection."""
         self._calls.close()
 
 

@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 from xml.etree import ElementTree as ET
 
+from typing_extensions import override
+
 from straybit.chaos.history.operations import digest_of
 from straybit.chaos.workload.connections.connection import Kind, RefusedError, UnmetError
 from straybit.chaos.workload.connections.keys import (
@@ -89,17 +91,17 @@ class Boto3Connection(KeyConnection, Deleter):
         self._s3 = s3
         self._bucket = bucket
 
+    @override
     def put(self, key: str, value: bytes) -> None:
-        """See KeyConnection."""
         raise_unless_ok(self._s3.put(self._bucket, key, value))
 
+    @override
     def get(self, key: str) -> bytes | None:
-        """See KeyConnection."""
         reply = self._s3.get(self._bucket, key)
         return None if reply.status == 404 else raise_unless_ok(reply).body
 
+    @override
     def delete(self, key: str) -> None:
-        """See Deleter."""
         raise_unless_ok(self._s3.delete(self._bucket, key))
 
 
@@ -141,11 +143,12 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
         region = address.region or "us-east-1"
         self._signer = address.keys and S3SigV4Auth(Credentials(*address.keys), "s3", region)
 
+    @override
     def put(self, key: str, value: bytes) -> None:
-        """See KeyConnection."""
         reply = _require_success(self._send("PUT", f"/{key}", value))
         self._etags.add(value, _etag_of(reply))
 
+    @override
     def add(self, key: str, value: bytes) -> None:
         """See KeyConnection. The first write creates the bucket."""
         try:
@@ -156,14 +159,15 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
             self._send("PUT", "", _location_of(self._address.region))
             self.put(key, value)
 
+    @override
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See ConditionalWriter."""
         condition = {"If-Match": self._etags.of(expected)} if expected else {"If-None-Match": "*"}
         reply = self._send("PUT", f"/{key}", value, condition)
         if reply.status_code == 412 or (expected and _error_code(reply) == "NoSuchKey"):
             raise UnmetError(_describe(reply))
         self._etags.add(value, _etag_of(_require_success(reply)))
 
+    @override
     def get(self, key: str) -> bytes | None:
         """See KeyConnection. A balancer's own 404 says nothing about the key."""
         reply = self._send("GET", f"/{key}")
@@ -172,12 +176,12 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
         self._etags.add(_require_success(reply).content, _etag_of(reply))
         return reply.content
 
+    @override
     def delete(self, key: str) -> None:
-        """See Deleter."""
         _require_success(self._send("DELETE", f"/{key}"))
 
+    @override
     def list_sizes(self, prefix: str) -> dict[str, int]:
-        """See Lister."""
         listing = _document(self._send("GET", f"?list-type=2&prefix={prefix}"), "ListBucketResult")
         if listing.findtext("{*}IsTruncated") == "true":
             raise RefusedError("the listing has several pages")
@@ -186,14 +190,14 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
             for entry in listing.iterfind("{*}Contents")
         }
 
+    @override
     def staged(
         self, kind: Kind, key: str, value: bytes
     ) -> AbstractContextManager[Callable[[], None]]:
-        """See StagedWriter."""
         return self._with_source(key, value) if kind is Kind.COPY else self._with_parts(key, value)
 
+    @override
     def close(self) -> None:
-        """See Connection."""
         self._session.close()
 
     @contextmanager

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from typing_extensions import override
+
 from straybit.chaos.errors import TargetError
 from straybit.chaos.workload.messages.topic import Topic
 from straybit.chaos.workload.messages.workload import Messages
@@ -18,20 +20,20 @@ BROKER_TIMEOUT_S = 30.0
 class MessageRehearsal(Rehearsal):
     """Follows a few messages to each copy and to the consumers."""
 
+    @override
     def survey(self) -> None:
-        """See Rehearsal."""
         self._follow_messages(BROKER_TIMEOUT_S)
 
+    @override
     def show_values(self, timeout_s: float) -> ShownValues:
-        """See Rehearsal."""
         try:
             topic = self._follow_messages(timeout_s)
         except TargetError as error:
             return ShownValues({}, str(error))
         return ShownValues(dict.fromkeys(topic.layout.readers, value_of(topic.acknowledged[-1])))
 
+    @override
     def is_erased_by(self, action: Callable[[], None], timeout_s: float) -> bool:
-        """See Rehearsal."""
         topic = self._follow_messages(timeout_s)
         keys = topic.keys_for_rot()
         action()

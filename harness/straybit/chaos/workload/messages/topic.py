@@ -7,6 +7,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 
+from typing_extensions import override
+
 from straybit.chaos.checkers.messages.topic import TopicFindings
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.history.operations import (
@@ -95,13 +97,13 @@ class Topic(UniqueValues):
         self.message_count = 0
         self._recorder = Recorder(self.ledger.log, clock.now, Origin.WORKLOAD, store=store.name)
 
+    @override
     def operations(self) -> list[Operation]:
-        """See UniqueValues."""
         with self.ledger.lock:
             return self.ledger.log.operations()
 
+    @override
     def so_far(self) -> StoreLog:
-        """See UniqueValues."""
         return StoreLog(self.layout, self.operations())
 
     def findings(self) -> TopicFindings:
@@ -270,16 +272,16 @@ class Topic(UniqueValues):
     # -- for faults that aim at the data -----------------------------------------------------------
 
     @property
+    @override
     def shows_copies(self) -> bool:
-        """See UniqueValues."""
         return self.layout.reads_own_copies
 
+    @override
     def kept_keys(self) -> set[str]:
-        """See UniqueValues."""
         return set() if self.layout.is_queue else set(self.acknowledged)
 
+    @override
     def lacked_by(self, node: str, keys: set[str]) -> set[str]:
-        """See UniqueValues."""
         reading = self._new_probe(node, keys)
         self.read_each([reading])
         return keys - reading.keys
@@ -289,6 +291,7 @@ class Topic(UniqueValues):
         digits = digits_of(self.run)
         return [key for key in self.findings().sent if split_key(key)[0] == digits]
 
+    @override
     def keys_for_rot(self) -> list[str]:
         """See UniqueValues. In a queue, they are new ones, which no consumer has fetched."""
         if not self.layout.is_queue:
@@ -298,6 +301,7 @@ class Topic(UniqueValues):
             self.write(node, count=MESSAGES_FOR_ROT)
         return self.acknowledged[count:]
 
+    @override
     def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
         """See UniqueValues. That consumes a queue, whose losses are left to the audit."""
         began, since = self.clock.now(), next_event()

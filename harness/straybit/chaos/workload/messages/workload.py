@@ -7,6 +7,8 @@ from contextlib import nullcontext
 from functools import partial
 from typing import Self
 
+from typing_extensions import override
+
 from straybit.chaos.checkers.availability import find_symptoms, required_writers
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.problems import Problem
@@ -54,11 +56,12 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
     # -- before the faults -------------------------------------------------------------------------
 
     @classmethod
+    @override
     def suits(cls, store: Store) -> bool:
-        """See Workload."""
         return bool(store.nodes_with(Kind.SEND))
 
     @classmethod
+    @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
         """See Workload. The consumers run from now on, until `stop`."""
         workload = cls(store, opening.clock)
@@ -73,6 +76,7 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
             raise
         return [workload]
 
+    @override
     def resumed(self) -> Self:
         """See Workload. After harm, it owes only new messages."""
         workload = type(self)(self.store, self.clock) if self.topic.findings().wrong_nodes else self
@@ -80,14 +84,14 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         workload.layout = workload.topic.layout = layout
         return workload
 
+    @override
     def operations(self) -> list[Operation]:
-        """See Workload."""
         return self.topic.operations()
 
     # -- during the faults -------------------------------------------------------------------------
 
+    @override
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
-        """See Workload."""
         if self._producers is None:
             is_within_limits = partial(self.is_within_limits, max_writes=conditions.max_writes)
             self._producers = Producers(self.topic, conditions, is_within_limits)
@@ -96,14 +100,15 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         self._consumers.is_draining = False
         self._consumers.start()
 
+    @override
     def stop(self) -> None:
-        """See Workload."""
         self._consumers.stop()
 
+    @override
     def write_now(self) -> None:
-        """See ValueWriter."""
         self.topic.write_through(self.layout.writers)
 
+    @override
     def follow_flip(self, receiver: str) -> None:
         """See FlipFollower. A queue delivers each message once, from only one of its copies."""
         for node in self.layout.writers if self.layout.is_queue else ():
@@ -113,18 +118,18 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
                 self._consumers.favour(node, keys)
 
     @property
+    @override
     def is_probe(self) -> bool:
-        """See TrafficProbe."""
         return True
 
+    @override
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[Problem]:
-        """See TrafficProbe."""
         return find_symptoms(self.topic.so_far(), fault_at, since=since)
 
     # -- after them --------------------------------------------------------------------------------
 
+    @override
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> list[Duty]:
-        """See TrafficProbe."""
         seen_until = next_event()
 
         def new_sends(nodes: Sequence[str]) -> list[Attempt]:
@@ -139,22 +144,24 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         nodes = self.layout.writers
         return [Duty(Kind.SEND, nodes, new_sends, required=required, max_failures=MAX_FAILURES)]
 
+    @override
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[Problem]:
-        """See SpotChecker."""
         sent = self.topic.findings().sent.items()
         keys = {key for key, send in sent if send.is_ok and send.ended < since}
         for node in self.layout.replicas:
             if self.topic.lacked_by(node, keys):
                 yield Problem.behind(node)
 
+    @override
     def is_gone(self) -> bool:
-        """See SpotChecker."""
         return self.topic.is_gone()
 
+    @override
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
         """See SpotChecker. A follower may not show its last messages before it leads."""
         return self.watch_survivors(dead)
 
+    @override
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
         """See SurvivorWatcher. They must take a new message, and deliver all up to that one."""
         survivors = [node for node in self.layout.writers if node not in down]
@@ -175,19 +182,20 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         self._consumers.start()
         return have_resumed
 
+    @override
     def begin_audit(self, audit: Audit) -> None:
-        """See Workload."""
         if self._producers is not None:
             self._producers.is_light = audit.goes_on
         self._audit = TopicAudit(self.topic, self._consumers, audit)
 
+    @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """See Workload."""
         if not is_late:
             return self._audit.read()
         with nullcontext() if self._producers is None else self._producers.held():
             return self._audit.conclude()
 
+    @override
     def find_new_harm(self) -> Iterator[str]:
         """See SpotChecker. The audit has left nothing in a queue."""
         findings = self.topic.findings()
@@ -197,6 +205,7 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     # -- in a storm --------------------------------------------------------------------------------
 
+    @override
     def next_round(self, round_: NextRound) -> None:
         """See Workload. Only the last round reads the messages of the earlier ones again."""
         super().next_round(round_)
@@ -219,6 +228,6 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
         fill_reserve(topic, self._consumers)
 
     @property
+    @override
     def has_unread(self) -> bool:
-        """See Workload."""
         return False

@@ -10,6 +10,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Self
 
+from typing_extensions import override
+
 from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys, reads_in_a_row
 from straybit.chaos.checkers.keys.logs import HotKeyLog
 from straybit.chaos.history.operations import (
@@ -76,17 +78,18 @@ class HotKeys(Workload):
     # -- before the faults -------------------------------------------------------------------------
 
     @classmethod
+    @override
     def suits(cls, store: Store) -> bool:
-        """See Workload."""
         return store.application_path.is_usable and bool(store.nodes_with(Kind.PUT))
 
     @classmethod
+    @override
     def is_doubtful(cls, store: Store) -> bool:
-        """See Workload."""
         has_overwritten = any(Kind.PUT in kinds for kinds in store.working_kinds.values())
         return Kind.PUT in store.doubtful_kinds and not has_overwritten
 
     @classmethod
+    @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
         """See Workload. Each shard gets one."""
         workloads = []
@@ -108,14 +111,14 @@ class HotKeys(Workload):
                 requests.write(Kind.PUT, key)
                 pool.cold.append(key)
 
+    @override
     def operations(self) -> list[Operation]:
-        """See Workload."""
         return self._rounds.operations()
 
     # -- during the faults -------------------------------------------------------------------------
 
+    @override
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
-        """See Workload."""
 
         def may_write() -> bool:
             return self.is_within_limits(self._clients.write_count, conditions.max_writes)
@@ -124,6 +127,7 @@ class HotKeys(Workload):
 
     # -- after them --------------------------------------------------------------------------------
 
+    @override
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
         """See Workload. A store that has reached its quota may refuse any write."""
         if self.store.quota.times_full:
@@ -140,8 +144,8 @@ class HotKeys(Workload):
 
         return [replace(duty, send=partial(send, duty)) for duty in self._duties]
 
+    @override
     def begin_audit(self, audit: Audit) -> None:
-        """See Workload."""
         layout = self.layout
         if audit.goes_on:
             self._rounds.close()
@@ -156,6 +160,7 @@ class HotKeys(Workload):
         self._list_everything()  # a read may repair what a listing would have shown
         self._pending = self._check().pending
 
+    @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
         """See Workload. Keys are read until they have settled, or have shown harm."""
         if is_late and self._pending and self.layout.overdue_from is None:
@@ -230,8 +235,8 @@ class HotKeys(Workload):
 
     # -- in a storm --------------------------------------------------------------------------------
 
+    @override
     def next_round(self, round_: NextRound) -> None:
-        """See Workload."""
         super().next_round(round_)
         first_event = self.layout.owed_until or next_event()
         self.layout = layout_for_next_round(self.layout, first_event=first_event)
@@ -239,6 +244,6 @@ class HotKeys(Workload):
         self._rounds.begin(round_, self.layout)
 
     @property
+    @override
     def has_unread(self) -> bool:
-        """See Workload."""
         return self._rounds.archive.has_unread

@@ -11,6 +11,7 @@ from functools import partial
 from operator import attrgetter
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.history.operations import (
@@ -242,20 +243,21 @@ class UniqueKeys(UniqueValues):
         return holdings
 
     @property
+    @override
     def shows_copies(self) -> bool:
-        """See UniqueValues."""
         return not self.path.reads_singly
 
+    @override
     def has_whole_copy(self, node: str) -> bool:
         """See UniqueValues. A node without a copy must still show every write."""
         return super().has_whole_copy(node) and node not in self.without_copy
 
+    @override
     def kept_keys(self) -> set[str]:
-        """See UniqueValues."""
         return set(self.so_far().promised)
 
+    @override
     def lacked_by(self, node: str, keys: set[str]) -> set[str]:
-        """See UniqueValues."""
         reading = self.read_everywhere(TrialStage.INTERLUDE)[node]
         return keys & {*reading.missing, *reading.unread}
 

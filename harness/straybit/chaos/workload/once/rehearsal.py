@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
+from typing_extensions import override
+
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.once.keys import UniqueKeys
@@ -20,12 +22,12 @@ RETRY_INTERVAL_S = 1.0
 class KeyRehearsal(Rehearsal):
     """Writes new keys, and reads them through every node."""
 
+    @override
     def survey(self) -> None:
-        """See Rehearsal."""
         Survey(self._store, self._store.path, self._clock).conclude()
 
+    @override
     def show_values(self, timeout_s: float) -> ShownValues:
-        """See Rehearsal."""
         keys = UniqueKeys(self._store, self._store.path, self._clock)
         by_node = {}
 
@@ -49,8 +51,8 @@ class KeyRehearsal(Rehearsal):
         survey = self._store.survey(())
         return describe_filters(survey, node).removesuffix(".") if survey else ""
 
+    @override
     def is_erased_by(self, action: Callable[[], None], timeout_s: float) -> bool:
-        """See Rehearsal."""
         keys = UniqueKeys(self._store, self._store.path, self._clock)
         with suppress(NotReadyError):  # each trial reports that
             seed(keys, timeout_s)

@@ -10,6 +10,7 @@ from functools import partial
 from typing import Self
 
 import msgspec
+from typing_extensions import override
 
 from straybit.chaos.checkers.availability import find_symptoms, required_writers
 from straybit.chaos.checkers.confirmation import confirming_reads
@@ -72,11 +73,12 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
     # -- before the faults -------------------------------------------------------------------------
 
     @classmethod
+    @override
     def suits(cls, store: Store) -> bool:
-        """See Workload."""
         return store.path.is_usable
 
     @classmethod
+    @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
         """See Workload. It neither writes through nodes that are down, nor waits for their data."""
         if loss := store.path.early_loss:
@@ -91,8 +93,8 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         workload._times_full = store.quota.times_full  # earlier trials may have filled it
         return [workload]
 
+    @override
     def resumed(self) -> Self:
-        """See Workload."""
         earlier = self.keys.so_far()
         ledger = check_ledger(earlier)
         damaged = {write.key for write in (*ledger.lost, *ledger.changed, *ledger.late)}
@@ -107,14 +109,14 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         keys.acknowledged = [key for key in earlier.promised if key not in damaged]
         return workload
 
+    @override
     def operations(self) -> list[Operation]:
-        """See Workload."""
         return self.keys.operations()
 
     # -- during the faults -------------------------------------------------------------------------
 
+    @override
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
-        """See Workload."""
         keys = self.keys
 
         def may_write() -> bool:
@@ -137,33 +139,33 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         send_through([*self.store.nodes, *self.layout.proxies])
         self._send_through = send_through
 
+    @override
     def admit(self, node: str) -> Newcomer | None:
-        """See MemberFollower."""
         if node not in self.keys.path.readers or not self.keys.shows_copies:
             return None
         # The traffic may have started anew by the time that the node is ready.
         return Newcomer(self.keys, node, lambda nodes: self._send_through(nodes))  # noqa: PLW0108
 
+    @override
     def dismiss(self, node: str) -> None:
-        """See MemberFollower."""
         remove_from_layout(self.keys, node)
 
+    @override
     def plan_outrun(self, *, away: Sequence[str], peers: Sequence[str], max_bytes: float) -> Outrun:
-        """See LogOutrunner."""
         return Outrun(self.keys, away=away, peers=peers, max_bytes=max_bytes)
 
+    @override
     def follow_backup(self) -> BackupWitness:
-        """See BackupFollower."""
         return BackupWitness(self.keys)
 
+    @override
     def rushing(self) -> AbstractContextManager[None]:
-        """See Rusher."""
         if self._hurried is not None:
             return hurry.hurrying([self.keys], self._hurried, self.clock)
         return nullcontext() if self._bursts is None else self._bursts.rushing()
 
+    @override
     def write_now(self) -> None:
-        """See ValueWriter."""
         self._write_in_time(self.layout.writers)
 
     def _write_in_time(self, nodes: Sequence[str]) -> list[Attempt]:
@@ -182,18 +184,18 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         on_each(write, self.layout.writers, self.clock)
 
     @property
+    @override
     def is_probe(self) -> bool:
-        """See TrafficProbe."""
         return self.keys.path.write not in self.store.probed_kinds
 
+    @override
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[Problem]:
-        """See TrafficProbe."""
         return find_symptoms(self.keys.steady_so_far(), fault_at, since=since)
 
     # -- after them --------------------------------------------------------------------------------
 
+    @override
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> list[Duty]:
-        """See TrafficProbe."""
         seen_until = next_event()
 
         def new_writes(nodes: Sequence[str]) -> list[Attempt]:
@@ -222,6 +224,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         kind, nodes = self.keys.path.write, self.layout.writers
         return Duty(kind, nodes, send, required=required, max_failures=max_failures)
 
+    @override
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[Problem]:
         """See SpotChecker. If each key takes a request, only those around the fault are read.
 
@@ -244,6 +247,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
             if reading.error and node in self.layout.readers:
                 yield Problem.unreadable(node, reading.error)
 
+    @override
     def is_lost_everywhere(self, before: float) -> bool:
         """See SpotChecker. Only an audit tells a loss from a backlog."""
         if self.layout.is_application:
@@ -255,13 +259,13 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         lacked = set(promised).intersection(*missing) if missing else ()
         return any(promised[key].ended < before for key in lacked)
 
+    @override
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
-        """See SpotChecker."""
         survivors = [node for node in self.layout.readers if node not in dead]
         return partial(have_settled, self.keys, survivors)
 
+    @override
     def begin_audit(self, audit: Audit) -> None:
-        """See Workload."""
         self._suspects = set()
         if (backlog := self.store.backlog) is not None:
             self._backlog_audit = BacklogAudit(
@@ -275,6 +279,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         if self._bursts is not None:
             self._bursts.is_paused = is_paused
 
+    @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
         """See Workload. Each pass reads all acknowledged writes through every node."""
         store, earlier = self.store, self._suspects
@@ -358,8 +363,8 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     # -- outside a trial ---------------------------------------------------------------------------
 
+    @override
     def find_new_harm(self) -> list[str]:
-        """See SpotChecker."""
         holdings = self.keys.read_everywhere(TrialStage.INTERLUDE)
         unreadable = check_ledger(self.keys.so_far()).unreadable
         failed = [one for one in holdings.values() if one.error and one.node not in unreadable]
@@ -387,6 +392,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
                 share = f"{len(lost)} of {ledger.acknowledged} acknowledged writes"
                 yield f"{share} are missing on {place}"
 
+    @override
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
         """See Workload. Only new keys count, since a test may erase data."""
         if not self.is_probe or self.layout.why_stopped:
@@ -406,8 +412,8 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     # -- in a storm --------------------------------------------------------------------------------
 
+    @override
     def next_round(self, round_: NextRound) -> None:
-        """See Workload."""
         super().next_round(round_)
         keys = self.keys
         self._rounds.begin(round_)
@@ -421,6 +427,6 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
             raise NotReadyError(problems[0])
 
     @property
+    @override
     def has_unread(self) -> bool:
-        """See Workload."""
         return self._rounds.archive.has_unread

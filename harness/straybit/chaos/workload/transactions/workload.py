@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from typing import Self
 
+from typing_extensions import override
+
 from straybit.chaos.checkers.transactions.check import measure_contention
 from straybit.chaos.checkers.transactions.lists import Lists
 from straybit.chaos.errors import TargetError
@@ -62,13 +64,13 @@ class Transactions(Workload):
     # -- before the faults -------------------------------------------------------------------------
 
     @classmethod
+    @override
     def suits(cls, store: Store) -> bool:
-        """See Workload."""
         return bool(store.nodes_with(Kind.TRANSACTION))
 
     @classmethod
+    @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
-        """See Workload."""
         nodes = tuple(
             one for one in store.nodes_with(Kind.TRANSACTION) if one not in opening.cut_off
         )
@@ -83,12 +85,13 @@ class Transactions(Workload):
         )
         return [cls(store, layout, opening.clock, random.Random(opening.dice.random()))]
 
+    @override
     def operations(self) -> list[Operation]:
-        """See Workload."""
         return self._judged.log.operations()
 
     # -- during the faults -------------------------------------------------------------------------
 
+    @override
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
         """See Workload. The first time, it waits until the transactions are under way."""
 
@@ -109,8 +112,8 @@ class Transactions(Workload):
 
     # -- after them --------------------------------------------------------------------------------
 
+    @override
     def begin_audit(self, audit: Audit) -> None:
-        """See Workload."""
         if audit.goes_on and self._series is self._judged:
             self._series = Series(self.store, self.clock, self.layout.isolation.level)
         layout = self.layout
@@ -120,6 +123,7 @@ class Transactions(Workload):
         self._pending = dict.fromkeys(nodes, self._judged.written)
         self._was_lacking = False
 
+    @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
         """See Workload. A list is read again through each node that lacks a value of it."""
         store = self.store
@@ -151,8 +155,8 @@ class Transactions(Workload):
 
     # -- in a storm --------------------------------------------------------------------------------
 
+    @override
     def next_round(self, round_: NextRound) -> None:
-        """See Workload."""
         super().next_round(round_)
         self._judged = self._series
         self.layout = layout_for_next_round(self.layout, first_event=next_event())
@@ -160,8 +164,8 @@ class Transactions(Workload):
             self._await_contention()
 
     @property
+    @override
     def has_unread(self) -> bool:
-        """See Workload."""
         return False
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
 import msgspec
+from typing_extensions import override
 
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.hub import HubConnection
@@ -43,12 +44,13 @@ class DivertingServer(ProxyServer):
         self._sets: dict[str, LinkSet] = {}
         """The names that have got a toxic as a set. A real link of that name may appear later."""
 
+    @override
     def add_toxic(
         self,
         proxy: str,
         kind: str,
         attributes: Mapping[str, Any],
-        **options: Any,  # noqa: ANN401 - see ProxyServer
+        **options: Any,
     ) -> ToxicInfo:
         """See ProxyServer. The wire may be left out, and so may the aim of a toxic for UDP."""
         links = self._sets.get(proxy) or self._links.link_set(proxy)
@@ -72,14 +74,15 @@ class DivertingServer(ProxyServer):
         self._taps.follow_toxics()
         return msgspec.convert(toxic, ToxicInfo)
 
+    @override
     def remove_toxic(self, proxy: str, name: str) -> None:
-        """See ProxyServer."""
         if proxy in self._sets:
             self._hub.ask("", "remove_from_set", self._sets[proxy], name)
             self._taps.follow_toxics()
         else:
             super().remove_toxic(proxy, name)
 
+    @override
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
@@ -93,8 +96,8 @@ class DivertingServer(ProxyServer):
                 receipts.append(receipt)
         return receipts
 
+    @override
     def proxies(self) -> dict[str, ProxyInfo]:
-        """See ProxyServer."""
         proxies = super().proxies()
         for proxy in proxies.values():
             for index, toxic in enumerate(proxy.toxics):

@@ -6,6 +6,8 @@ from collections import defaultdict, deque
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, product
 
+from typing_extensions import override
+
 from straybit.chaos.faults.flips import AttachedLinks
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.attachment import Attachment
@@ -107,8 +109,8 @@ class ComposeLinks(AttachedLinks):
             )
         return self.survey().wire_for(link, kind)
 
+    @override
     def link_set(self, link: str) -> LinkSet | None:
-        """See AttachedLinks."""
         links = self._names.link_set(link)
         if self._attachment is None or links is None:
             return None
@@ -122,8 +124,8 @@ class ComposeLinks(AttachedLinks):
                 return links
         return None
 
+    @override
     def suggest_flip(self, missed: Flip) -> str:
-        """See AttachedLinks."""
         return suggest_flip(missed, self.seen_messages(), self.survey())
 
     def seen_messages(self) -> list[CapturedMessage]:

@@ -7,6 +7,8 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from functools import partial
 
+from typing_extensions import override
+
 from straybit.backends.containers.containers import service_of
 from straybit.causes.records import Cause
 from straybit.chaos.backups import Backups, Loss, RestoreWitness
@@ -36,8 +38,8 @@ class ContainerBackups(Backups):
     def __init__(self, system: ComposeSystem) -> None:
         self._system = system
 
+    @override
     def drill(self, name: str, fault: str, *, keeps_old: bool, fills_disk: bool) -> ContainerDrill:
-        """See Backups."""
         services = self._system.backend.services
         described = services.description.backups
         if name not in described:
@@ -282,6 +284,6 @@ class ContainerDrill(Examiner):
         """See Drill."""
         return self._revival.check_servers()
 
+    @override
     def find_obstacle(self) -> Cause | None:
-        """See Drill."""
         return self._revival.find_obstacle()

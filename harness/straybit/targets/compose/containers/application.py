@@ -10,6 +10,8 @@ from contextlib import suppress
 from copy import copy
 from pathlib import Path
 
+from typing_extensions import override
+
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
 from straybit.backends.containers.details import ContainerSummary
 from straybit.backends.containers.engine import Engine, EngineError, compose_version
@@ -94,10 +96,11 @@ class Application(ContainerGroup):
         other.engine = engine
         return other
 
+    @override
     def members(self) -> list[ContainerSummary]:
-        """See ContainerGroup."""
         return self.engine.containers(self.label)
 
+    @override
     def service_in(self, summary: ContainerSummary) -> str:
         """See ContainerGroup. One-off containers and straybit's own proxies are not services."""
         labels = summary.labels

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+from typing_extensions import override
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
@@ -141,8 +142,8 @@ class ApplicationCopy(Application):
         """Whether the next `up` would change it."""
         return self.version is not self.next_version
 
+    @override
     def compose(self, *arguments: str, added: str = "") -> ComposeCall:
-        """See Application."""
         call = super().compose(*arguments, added=added)
         return msgspec.structs.replace(call, env=self._variables)
 
@@ -153,12 +154,12 @@ class ApplicationCopy(Application):
         options = tuple(whole if option == own else option for option in call.options)
         return msgspec.structs.replace(call, options=options)
 
+    @override
     def model_with_profiles(self) -> Model:
-        """See Application."""
         return self._all_profiles
 
+    @override
     def require_separation(self, id: str) -> None:
-        """See ContainerGroup."""
         if id in self._separate_ids:
             return
         container = self.engine.ask(partial(inspect_with_network_names, id), "it is gone")
@@ -172,6 +173,6 @@ class ApplicationCopy(Application):
     def _has_member(self, id: str) -> bool:
         return any(summary.id == id for summary in self.members())
 
+    @override
     def gate_addresses(self) -> set[str]:
-        """See ContainerGroup."""
         return self.engine.inspect(self.gate, "the copy has no gate").addresses

@@ -10,6 +10,7 @@ from functools import partial
 from typing import Literal
 
 import msgspec
+from typing_extensions import override
 
 from straybit.backends.containers.containers import GRACE_S, Containers, service_of
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary
@@ -249,6 +250,7 @@ class ComposeContainers(Containers):
         elif name in self.last_outages:
             self.last_outages[name] = replace(self.last_outages[name], ended=t)
 
+    @override
     def cause(self, name: str, status: int) -> str:
         """See ExitTracker.
 
@@ -388,6 +390,7 @@ class ComposeContainers(Containers):
             raise
         self._keepers[name].update()
 
+    @override
     def pause(self, *names: str) -> None:
         """See Containers.pause."""
         super().pause(*names)

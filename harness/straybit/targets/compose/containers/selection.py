@@ -6,6 +6,8 @@ import re
 from collections.abc import Sequence
 from zlib import crc32
 
+from typing_extensions import override
+
 from straybit.backends.containers.containers import ONE_OFF, SERVICE
 from straybit.backends.containers.details import ContainerSummary
 from straybit.backends.containers.engine import Engine, EngineError
@@ -37,8 +39,8 @@ class Selection(ContainerGroup):
         self._require_running()
         self.model = {"services": {self.service_in(one): {} for one in self.summaries(*STARTED)}}
 
+    @override
     def members(self) -> list[ContainerSummary]:
-        """See ContainerGroup."""
         return [summary for summary in self.engine.containers() if self._is_selected(summary)]
 
     def service_in(self, summary: ContainerSummary) -> str:

@@ -9,6 +9,8 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cache
 
+from typing_extensions import override
+
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
@@ -110,6 +112,7 @@ class ComposeServices(ComposeContainers):
             self.visitor.close()
         super().close()
 
+    @override
     def published(self, service: str, port: int) -> tuple[str, int]:
         """See ComposeContainers. A sealed copy publishes nothing, so this process forwards it."""
         if self.copy is None or service not in self.names:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
+from typing_extensions import override
 
 from straybit.target import Address
 from straybit_faults.client import ProxyInfo, ProxyServer, ToxicInfo
@@ -30,37 +31,39 @@ class ProxyServers(ProxyServer):
         self._receipt_numbers: dict[tuple[str, int], int] = {}
         self.follow_clock()
 
+    @override
     def proxies(self) -> dict[str, ProxyInfo]:
-        """See ProxyServer."""
         proxies: dict[str, ProxyInfo] = {}
         for server in self._servers:
             proxies |= server.proxies()
         return proxies
 
+    @override
     def reset(self) -> None:
-        """See ProxyServer."""
         for server in self._servers:
             server.reset()
 
+    @override
     def add_toxic(
         self,
         proxy: str,
         kind: str,
         attributes: Mapping[str, Any],
-        **options: Any,  # noqa: ANN401 - see ProxyServer
+        **options: Any,
     ) -> ToxicInfo:
         """See ProxyServer. The image may be that of 0.3, which only finds a text as it is."""
         known = {name: value for name, value in attributes.items() if name != "decoded"}
         return super().add_toxic(proxy, kind, known, **options)
 
+    @override
     def owner_of(self, proxy: str) -> ProxyServer:
-        """See ProxyServer."""
         return self._owners.get(proxy, self._servers[0])
 
+    @override
     def missed(self, toxic: str) -> str:
-        """See ProxyServer."""
         return "".join(server.missed(toxic) for server in self._servers)
 
+    @override
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:

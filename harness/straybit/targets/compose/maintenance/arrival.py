@@ -7,6 +7,8 @@ import math
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from typing_extensions import override
+
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
@@ -78,6 +80,7 @@ class NewNode(ClusterChange):
 
     # -- before the workload -----------------------------------------------------------------------
 
+    @override
     def prepare(self) -> None:
         """See MemberChange. Compose may have to build or pull the image."""
         super().prepare()

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from typing_extensions import override
+
 from straybit.chaos.maintenance import Maintenance
 from straybit.targets.compose.maintenance.arrival import NewNode
 from straybit.targets.compose.maintenance.departure import Departure
@@ -25,60 +27,60 @@ class ContainerMaintenance(Maintenance):
 
     system: ComposeSystem
 
+    @override
     def describe_stop(self, node: str) -> str:
-        """See Maintenance."""
         if line := self.examine_stop(node).describe():
             self.system.backend.edits.note()
         return line
 
+    @override
     def examine_stop(self, node: str) -> Stop:
-        """See Maintenance."""
         return Stop.of(self.system.backend.services, container_of(node), node)
 
+    @override
     def quote_log(self, node: str) -> str:
-        """See Maintenance."""
         return self.system.backend.logs.quote(node)
 
+    @override
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> Upgrade:
-        """See Maintenance."""
         return Upgrade(self.system, nodes, image, fault)
 
+    @override
     def recreation(self, nodes: Sequence[str], fault: str) -> ContainerRecreation:
-        """See Maintenance."""
         return ContainerRecreation(self.system, nodes, fault)
 
+    @override
     def down_and_up(self, fault: str) -> WholeDownAndUp:
-        """See Maintenance."""
         return WholeDownAndUp(self.system, fault)
 
+    @override
     def next_update(self, fault: str) -> WholeUpdate:
-        """See Maintenance."""
         return WholeUpdate(self.system, fault, self.system.require_copy(fault).next_version)
 
+    @override
     def interrupted_update(self, fault: str) -> InterruptedUpdate:
-        """See Maintenance."""
         return InterruptedUpdate(self.system, self.next_update(fault), fault)
 
+    @override
     def rollback(self, fault: str) -> WholeUpdate:
-        """See Maintenance."""
         return WholeUpdate(self.system, fault, self.system.require_copy(fault).first_version)
 
+    @override
     def update(self, service: str, fault: str) -> ServiceUpdate:
-        """See Maintenance."""
         return ServiceUpdate(self.system, service, fault)
 
+    @override
     def reboot(self, fault: str, *, stores_late_s: float) -> CopyMachine:
-        """See Maintenance."""
         return CopyMachine(self.system, fault, stores_late_s=stores_late_s)
 
+    @override
     def orderly_reboot(self, fault: str, *, stores_late_s: float) -> OrderlyMachine:
-        """See Maintenance."""
         return OrderlyMachine(self.system, fault, stores_late_s=stores_late_s)
 
+    @override
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> NewNode:
-        """See Maintenance."""
         return NewNode(self.system, service, fault, like=like, port=port)
 
+    @override
     def departure(self, node: str, fault: str) -> Departure:
-        """See Maintenance."""
         return Departure(self.system, node, fault)

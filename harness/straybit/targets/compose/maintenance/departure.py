@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing_extensions import override
+
 from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.disks.agent import VolumeRefusedError
@@ -26,6 +28,7 @@ class Departure(ClusterChange):
                 if service_of(node) in services:
                     raise VolumeRefusedError(f"`{key}` needs {node}. Let it name another service")
 
+    @override
     def prepare(self) -> None:
         """See MemberChange. From now on, the test's commands may make the node exit."""
         super().prepare()

@@ -7,6 +7,8 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.chaos.checkers.validity import describe_missing_logs
@@ -50,8 +52,8 @@ class DrivenLog(ReplicationLog):
         with self._store.connection(node) as connection:
             yield LogDriver.of(connection)
 
+    @override
     def require_possible(self, away: Collection[str]) -> None:
-        """See ReplicationLog."""
         if self._facts.refusal and not self._is_temporary:
             raise UnsupportedError(
                 f"outrun_log may leave {', '.join(away)} behind for good, so it needs a copy "
@@ -86,27 +88,28 @@ class DrivenLog(ReplicationLog):
         lines = self._search(node, self._facts.window) if self._facts.window else []
         return int(lines[-1][1]["size"]) if lines else self._facts.default_window
 
+    @override
     def disconnect(self, node: str, away: Collection[str]) -> None:
-        """See ReplicationLog."""
         hosts = {host for one in away for host in self._services.routes.hosts_of(container_of(one))}
         with self._driver(node) as driver:
             driver.drop_replicas(hosts)
 
+    @override
     def end(self, leader: str) -> int:
-        """See ReplicationLog."""
         with self._driver(leader) as driver:
             return driver.log_end()
 
+    @override
     def write_filler(self, leader: str) -> int:
-        """See ReplicationLog."""
         with self._driver(leader) as driver:
             return driver.write_filler()
 
+    @override
     def trim(self, node: str) -> None:
-        """See ReplicationLog."""
         with self._driver(node) as driver:
             driver.trim_log()
 
+    @override
     def has_dropped(self, node: str, position: int) -> bool:
         """See ReplicationLog. Lines from before a restored disk may name later positions."""
         with self._driver(node) as driver:
@@ -126,17 +129,17 @@ class DrivenLog(ReplicationLog):
             latest = self._postponements[node, position] = _Postponement(line, driver.log_end())
         return latest
 
+    @override
     def remove_filler(self, leader: str) -> None:
-        """See ReplicationLog."""
         with self._driver(leader) as driver:
             driver.remove_filler()
 
+    @override
     def find_receipt(self, node: str, *, since: float) -> LoggedLine | None:
-        """See ReplicationLog."""
         return self._latest(node, self._facts.receipt, since)
 
+    @override
     def find_refusal(self, node: str, *, since: float) -> LoggedLine | None:
-        """See ReplicationLog."""
         return self._latest(node, self._facts.refusal, since) if self._facts.refusal else None
 
     def _latest(self, node: str, pattern: str, since: float) -> LoggedLine | None:

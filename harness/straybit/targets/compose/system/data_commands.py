@@ -8,6 +8,8 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.chaos.workload.connections.connection import Kind, LeaderQuery
 from straybit.chaos.workload.connections.keys import (
@@ -58,28 +60,29 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
 
     starts_processes = True
 
+    @override
     def add(self, key: str, value: bytes) -> None:
         """See KeyConnection. Only the value is stored, as an id that tells its key."""
         self.run("write", ID=value.decode())
 
+    @override
     def read(self, keys: Collection[str]) -> CountedValues:
-        """See BatchReader."""
         return values_in(self.run("read"), keys)
 
+    @override
     def put(self, key: str, value: bytes) -> None:
-        """See KeyConnection."""
         self.run("put", KEY=key, VALUE=value.decode())
 
+    @override
     def get(self, key: str) -> bytes | None:
-        """See KeyConnection."""
         return self.run("get", KEY=key).strip().encode(errors="replace") or None
 
+    @override
     def delete(self, key: str) -> None:
-        """See Deleter."""
         self.run("delete", KEY=key)
 
+    @override
     def require_leader(self) -> None:
-        """See LeaderQuery."""
         self.run("leader")
 
     def run(self, name: str, quoted: Mapping[str, str] | None = None, **words: str) -> str:

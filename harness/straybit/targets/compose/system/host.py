@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 import msgspec
+from typing_extensions import override
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
@@ -169,8 +170,8 @@ class ComposeHost(TargetHost):
         stores = (store for store in self.driven if name in store.containers)
         return next((partial(store.why_unhealthy, name) for store in stores), None)
 
+    @override
     def describe_gaps(self) -> list[str]:
-        """See TargetHost."""
         services, description = self.services, self.services.description
         proxies = {proxy.name: proxy.why_left_out for one in self.driven for proxy in one.proxies}
         lines = [f"{name}, in some trials: {reason}" for name, reason in proxies.items() if reason]
@@ -183,8 +184,8 @@ class ComposeHost(TargetHost):
         of_copy = services.copy.describe_limits() if services.copy else ()
         return [*self.writes.describe_gaps(), *of_copy, *lines]
 
+    @override
     def find_unsaved(self, *, has_failed: bool) -> UnsavedData | None:
-        """See TargetHost."""
         copy = self.services.copy
         has_advice = has_failed or self.edits.has_any or bool(copy and copy.risks)
         unsaved = self.edits.find_unsaved() if has_advice else None

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from functools import partial
 
 import msgspec
+from typing_extensions import override
 
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
@@ -82,31 +83,31 @@ class ContainerDisks(NodeDisks):
         mounts = self._mounts[container_of(node)]
         return {volume: point for point, volume in mounts.items() if volume}
 
+    @override
     def prepare(self) -> None:
-        """See NodeDisks."""
         with self._explaining():
             self._disks.prepare_whole_disks()
             self._agent.do(protocol.Sync())
 
+    @override
     def halt(self) -> None:
-        """See NodeDisks."""
         with self._explaining():
             halt(self._services, self._containers)
 
+    @override
     def start(self) -> None:
-        """See NodeDisks."""
         self._disks.start(self._containers)
 
+    @override
     def start_crashed(self) -> bool:
-        """See NodeDisks."""
         services = self._services
         exited = filter(services.ended, self._disks.users_of(self._volumes))
         crashed = [name for name in exited if not services.is_down_on_purpose(name)]
         self._disks.start(crashed)
         return bool(crashed)
 
+    @override
     def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
-        """See NodeDisks."""
         seed = self._host.seed + next(self._disks.cut_numbers) if is_torn else None
         with self._explaining():
             request = protocol.CutPower(tuple(self._volumes), seed, is_control)
@@ -117,8 +118,8 @@ class ContainerDisks(NodeDisks):
         }
         return results
 
+    @override
     def keeps_writes(self, node: str, path: str) -> bool:
-        """See NodeDisks."""
         return self._host.writes.matters(container_of(node), path)
 
     def _as_seen_by(self, node: str, by_volume: dict[str, CutResult]) -> CutResult:
@@ -130,40 +131,40 @@ class ContainerDisks(NodeDisks):
         ]
         return CutResult(any(by_volume[volume].was_written for volume in points), tuple(losses))
 
+    @override
     def fill(self, free: int) -> int:
-        """See NodeDisks."""
         with self._explaining():
             return max(self._agent.ask(protocol.Fill(one, free), int) for one in self._volumes)
 
+    @override
     def make_room(self) -> None:
-        """See NodeDisks."""
         with self._explaining():
             for volume in self._volumes:
                 self._agent.do(protocol.MakeRoom(volume))
 
+    @override
     def erase(self) -> None:
-        """See NodeDisks."""
         with self._explaining():
             for volume in self._volumes:
                 self._agent.do(protocol.Erase(volume))
 
+    @override
     def usage(self, node: str) -> DiskUsage:
-        """See NodeDisks."""
         with self._explaining():
             requests = map(protocol.Measure, self._volumes_of(node))
             usages = [self._agent.ask(request, DiskUsage) for request in requests]
         return DiskUsage(sum(one.files for one in usages), sum(one.size for one in usages))
 
+    @override
     def search(self, node: str, pattern: str, *, only_changed: bool = False) -> set[str]:
-        """See NodeDisks."""
         matches: set[str] = set()
         with self._explaining():
             for volume in self._volumes_of(node):
                 matches |= self._agent.ask(protocol.Search(volume, pattern, only_changed), set[str])
         return matches
 
+    @override
     def find_elsewhere(self, node: str, pattern: str) -> str:
-        """See NodeDisks."""
         engine = self._services.application.engine
         name = container_of(node)
         id = self._services.id_of(name)
@@ -172,6 +173,7 @@ class ContainerDisks(NodeDisks):
         with self._explaining():
             return find_in_layer(engine, id, pattern, skip=self._mounts[name], ignored=ignored)
 
+    @override
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
         """See NodeDisks. A pattern in `checks` or `notices` counts, unless it matches anyway."""
         description = self._services.description

@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
+from typing_extensions import override
+
 from straybit.chaos.errors import TargetError
 from straybit.target import Answer, State, Step, System
 from straybit.targets.announce import announce
@@ -39,8 +41,8 @@ class ComposeNodes(ComposeSystem):
     sent_within_s = OWN_PACE_S
     _is_cluster = True
 
+    @override
     def learn(self) -> None:
-        """See ComposeSystem."""
         super().learn()
         for service, baseline in self._services.baseline_states.items():
             if not baseline.lines:
@@ -61,12 +63,13 @@ class ComposeNodes(ComposeSystem):
         announce("An earlier test has left wrong values, and no `reset` removes them.")
         return False
 
+    @override
     def drive(self, link: str) -> Iterable[Answer]:
-        """See System."""
         if time.monotonic() - self._runs.last_run_at < TRAFFIC_INTERVAL_S:
             return []
         return super().drive(link)
 
+    @override
     @contextmanager
     def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
         """See Managed. The nodes may overwrite a wrong value at any time."""
@@ -84,7 +87,7 @@ class ComposeNodes(ComposeSystem):
             has_ended.set()
             thread.join(SAMPLE_INTERVAL_S)  # a command that hangs has its own deadline
 
+    @override
     def go_on(self) -> Iterator[Step]:
-        """See System."""
         yield None
         yield from System.go_on(self)

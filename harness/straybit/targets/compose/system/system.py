@@ -14,6 +14,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.causes.records import Advice, Defect
@@ -228,8 +230,8 @@ class ComposeSystem(InstrumentedSystem):
                 "any data, so damage cannot be seen."
             )
 
+    @override
     def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
-        """See InstrumentedSystem."""
         self._announce_if_blind()
         host = self.backend
         for flip in flips:
@@ -241,31 +243,31 @@ class ComposeSystem(InstrumentedSystem):
             )
             announce(untouched)
 
+    @override
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
-        """See InstrumentedSystem."""
         if check not in self._services.description.checks or receipt.sent is None:
             return ""
         node = without_port(receiver_of(receipt))
         return self.backend.logs.describe(check, node, since=receipt.sent, event="got the message")
 
+    @override
     def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
-        """See InstrumentedSystem."""
         return self.backend.logs.describe(
             check or DISK_CHECK, receipt.node, since=receipt.at, event="got the damaged file"
         )
 
+    @override
     def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
-        """See InstrumentedSystem."""
         with suppress(BackendError):  # advice must not change a verdict
             return list(suggest_checks(self.backend, history))
         return ()
 
+    @override
     def trace_writes(self, history: TrialHistory) -> WriteTrace:
-        """See InstrumentedSystem."""
         return self.backend.writes.trace(history)
 
+    @override
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
-        """See InstrumentedSystem."""
         services = self._services
         advice: Iterable[Advice] = explain_history(
             history,
@@ -279,16 +281,17 @@ class ComposeSystem(InstrumentedSystem):
             advice = blame_changed_mounts(advice, history, copy.next_up)
         return self.backend.edits.with_steps(advice, history.surveys)
 
+    @override
     def find_update(self) -> PendingUpdate:
-        """See InstrumentedSystem."""
         copy = self.require_copy("The rehearsal of an update")
         return PendingUpdate(copy.has_update, copy.next_up.describe(), copy.next_up.gaps)
 
+    @override
     def describe_pending_update(self) -> str:
-        """See InstrumentedSystem."""
         copy = self._services.copy
         return copy.next_up.describe() if copy and copy.next_up.changes else ""
 
+    @override
     def find_defects(self) -> Sequence[Defect]:
         """See InstrumentedSystem. A user who accepts an empty copy does not test the data."""
         copy = self._services.copy
@@ -296,12 +299,13 @@ class ComposeSystem(InstrumentedSystem):
         of_start = (explain_failed_start(name, failure) for name, failure in failures.items())
         return [*of_start, *self.backend.defects]
 
+    @override
     def find_gaps(self) -> Sequence[Gap]:
-        """See InstrumentedSystem."""
         copy = self._services.copy
         view_gaps = copy.find_view_gaps() if copy else ()
         return [*self.backend.gaps, *self.backend.callers.list_new_titles(), *view_gaps]
 
+    @override
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
         """See InstrumentedSystem. Any service that talks to others may verify a checksum."""
         missing = self._services.without_log()
@@ -314,12 +318,12 @@ class ComposeSystem(InstrumentedSystem):
             involved.update(*map(link_ends, self.backend.used_links()))
         return [name for name in missing if service_of(name) in involved]
 
+    @override
     def limits_reached(self, since: float) -> Sequence[str]:
-        """See InstrumentedSystem."""
         return self._services.limits.reached(since)
 
+    @override
     def remember_damage(self) -> None:
-        """See InstrumentedSystem."""
         remember_damage(self._services)
 
     def release_disks(self) -> None:
@@ -367,6 +371,7 @@ class ComposeSystem(InstrumentedSystem):
             return None
         return True
 
+    @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
         """See InstrumentedSystem. Record traffic on their links, which `felt` needs."""
         self._watch_links(flips)
@@ -382,8 +387,8 @@ class ComposeSystem(InstrumentedSystem):
         has_own_state = not receivers.isdisjoint(self._services.baseline_states)
         self.application_replicas = None if has_own_state else ()
 
+    @override
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """See System."""
         self._watch_links(flips)
         if self._services.restarts.close_gaps():
             self._runs.require_new_run()
@@ -401,11 +406,12 @@ class ComposeSystem(InstrumentedSystem):
         self._runs.begin_trial()
         return doubts
 
+    @override
     def steady(self) -> Iterable[str]:
-        """See System."""
         failures = self.health.absent() or self.health.failures() or self._runs.try_once()
         return list(sentences(failures))
 
+    @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> list[HealthProbe]:
         """See InstrumentedSystem. After a disruption, one run of the traffic may pass by luck."""
         try_traffic = self._runs.try_again if is_disrupted else self._runs.try_once
@@ -417,13 +423,13 @@ class ComposeSystem(InstrumentedSystem):
             *self.backend.callers.probes(since),
         ]
 
+    @override
     def watch_own_data(self) -> Sequence[DataWatch]:
-        """See InstrumentedSystem."""
         self._begin_trial()
         return self.backend.own_data.watch()
 
+    @override
     def watch_update(self) -> UpdateWatch:
-        """See InstrumentedSystem."""
         self._begin_trial()
         return self.backend.own_data.watch_update()
 
@@ -431,24 +437,25 @@ class ComposeSystem(InstrumentedSystem):
         self.backend.writes.begin_trial()
         self.backend.hindrances.begin_trial()
 
+    @override
     def find_dead(self, since: float) -> Sequence[str]:
-        """See InstrumentedSystem."""
         return [self.backend.node_of(name) for name in find_dead(self._services, since)]
 
+    @override
     def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
-        """See InstrumentedSystem."""
         with suppress(BackendError):  # without evidence, there is no excuse
             return list(self.backend.hindrances.find(node, since))
         return ()
 
+    @override
     def quote_log(self, node: str) -> str:
-        """See InstrumentedSystem."""
         return self.backend.logs.quote(node)
 
+    @override
     def quote_logs_since(self, dependent: str, since: float) -> str:
-        """See InstrumentedSystem."""
         return self.backend.logs.quote_since(dependent, since)
 
+    @override
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
         if not self._has_had_flips:
@@ -459,28 +466,31 @@ class ComposeSystem(InstrumentedSystem):
             return []
         return self._runs.reset_and_run()
 
+    @override
     def reread(self) -> Iterable[Answer]:
         """See System. Return the wrong answers that the traffic received during recovery."""
         return self._runs.wrong_answers
 
+    @override
     def golden(self) -> State:
-        """See System."""
         return self._runs.golden()
 
+    @override
     def state(self) -> State:
         """See System. Return the lines that differ from those of baseline runs."""
         return self._runs.read_state()
 
+    @override
     def go_on(self) -> Iterator[Step]:
         """See System. An application's traffic is synchronous, so one look is enough for it."""
         yield None
 
+    @override
     def notices(self) -> Iterable[Notice]:
-        """See System."""
         return self._log_notices.take()
 
+    @override
     def came(self, link: str) -> str:
-        """See System."""
         seen = self.backend.came(link)
         if self._runs.has_traffic:
             return seen

@@ -7,6 +7,8 @@ import secrets
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.visitor import name_store
@@ -49,8 +51,8 @@ class VisitorPair(KeyConnection, BatchReader):
         """Whether `read` takes an id. Otherwise, it prints all."""
         return any(_uses(self.commands.commands["read"], name) for name in ("ID", WRITTEN))
 
+    @override
     def add(self, key: str, value: bytes) -> None:
-        """See KeyConnection."""
         output = self._run("write", ID=value.decode())
         if _uses(self.commands.commands["read"], WRITTEN):
             if len(output.encode()) > MAX_WRITTEN_BYTES or "\0" in output:
@@ -60,14 +62,15 @@ class VisitorPair(KeyConnection, BatchReader):
             self._written[key] = output
         self._latest = key
 
+    @override
     def put(self, key: str, value: bytes) -> None:
-        """See KeyConnection."""
         self.add(key, value)
 
+    @override
     def read(self, keys: Collection[str]) -> Mapping[str, bytes]:
-        """See BatchReader."""
         return values_in(self._run("read"), keys)
 
+    @override
     def get(self, key: str) -> bytes | None:
         """See KeyConnection. A failure means that it is missing if other ids can be read."""
         try:

@@ -6,6 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Literal
 
+from typing_extensions import override
+
 from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.disks import FileDamage, RotAim
@@ -82,15 +84,15 @@ class VolumeRot(FileDamage):
 
     # -- the damage --------------------------------------------------------------------------------
 
+    @override
     def prepare(self) -> None:
-        """See FileDamage."""
         with self._explaining_refusals():
             self._disks.prepare_rot()
             self._disks.agent.do(protocol.StopWatching())
             self._disks.agent.do(protocol.CheckPath(self._mounts[self.node], self._pattern))
 
+    @override
     def inflict(self, written: Sequence[UniqueValues]) -> None:
-        """See FileDamage."""
         rot = self._rot
         if rot.key is None and rot.value is None and rot.offset is None:
             for unique in written:
@@ -236,10 +238,11 @@ class VolumeRot(FileDamage):
 
     # -- its effects -------------------------------------------------------------------------------
 
+    @override
     def inspect(self) -> FileStatus:
-        """See FileDamage."""
         return self._disks.agent.ask(protocol.InspectFile(self._file.number), FileStatus)
 
+    @override
     def read(self) -> list[RotRead]:
         """See FileDamage. It leaves out the nodes that were stopped on purpose."""
         skipped = set(filter(self._services.is_down_on_purpose, self._services.names))
@@ -251,8 +254,8 @@ class VolumeRot(FileDamage):
                     skipped.add(reader.node)
         return list(dict.fromkeys(reads))
 
+    @override
     def find_copies(self) -> dict[str, str]:
-        """See FileDamage."""
         if len(self._file.rotten) < MIN_TRACED_BYTES:
             return {}
         own_volumes = volumes_in(self._mounts[self.node])
@@ -265,8 +268,8 @@ class VolumeRot(FileDamage):
                 copies[node] = files[0].path
         return copies
 
+    @override
     def is_down(self) -> bool:
-        """See FileDamage."""
         services = self._services
         exits = [exit for exit in services.exits() if exit.service == self.node]
         count = sum(exit.t >= self.history.receipt.at for exit in exits)
@@ -275,6 +278,7 @@ class VolumeRot(FileDamage):
         status = services.status(self.node)
         return status == "exited" or (status == "restarting" and count >= MAX_EXITS)
 
+    @override
     def read_without_node(self) -> list[RotRead]:
         """See FileDamage. A gateway has no data of its own that it could lack."""
         with self._stopped():

@@ -7,6 +7,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
@@ -54,8 +56,8 @@ class _WholeUp(ApplicationChange):
         self._up_s = 0.0
         self._error = ""
 
+    @override
     def prepare(self) -> None:
-        """See ApplicationChange."""
         self._system.disks.is_damaged = True
 
     def stop(self) -> None:
@@ -91,16 +93,16 @@ class _WholeUp(ApplicationChange):
         services, node_of = self._services, self._host.node_of
         self._stops = [Stop.of(services, name, node_of(name)) for name in self._replaced]
 
+    @override
     def start(self) -> str:
-        """See ApplicationChange."""
         began = LIVE.now()
         with self._explaining():
             self._error = self._compose.up()
         self._up_s = LIVE.now() - began
         return self._error
 
+    @override
     def describe_effect(self) -> str:
-        """See ApplicationChange."""
         lines = [stop.describe() for stop in self._stops]
         if any(lines):
             self._host.edits.note()
@@ -128,8 +130,8 @@ class _WholeUp(ApplicationChange):
                 return starts.job_fails_again(service_of(job.name), str(job))
         return None
 
+    @override
     def experiment(self, history: TrialHistory) -> Cause | None:
-        """See Examiner."""
         return Inquiry(self._system, self._copy, follows_depends_on=True).run(history)
 
     def explain_doubt(self) -> str:

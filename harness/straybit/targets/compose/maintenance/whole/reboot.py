@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import partial
 
+from typing_extensions import override
+
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.causes import starts
@@ -87,8 +89,8 @@ class CopyMachine(Machine):
         self._early_guests: list[EarlyGuest] = []
         self._error = ""
 
+    @override
     def prepare(self) -> None:
-        """See ApplicationChange."""
         self.disks.prepare()
         self._system.disks.is_damaged = True
         if reason := self.disks.why_none:
@@ -105,12 +107,12 @@ class CopyMachine(Machine):
     def _add_gap(self, sentence: str) -> None:
         self._host.other_gaps[sentence] = None
 
+    @override
     def stop(self) -> None:
-        """See ApplicationChange."""
         self.disks.halt()
 
+    @override
     def start(self) -> str:
-        """See ApplicationChange."""
         with self._explaining():
             if self._has_policies:
                 self._start_as_engine()
@@ -192,8 +194,8 @@ class CopyMachine(Machine):
             if name not in down:
                 services.start(name)
 
+    @override
     def find_obstacle(self) -> Cause | None:
-        """See Examiner."""
         if not (down := sorted(set(map(service_of, self._left_down)))):
             return self._explain_early_guest()
         called = {link.callee for link in self._host.callers.links}
@@ -207,8 +209,8 @@ class CopyMachine(Machine):
                 return guest.diagnose()
         return None
 
+    @override
     def experiment(self, history: TrialHistory) -> Cause | None:
-        """See Examiner."""
         inquiry = Inquiry(self._system, self._copy, follows_depends_on=not self._has_policies)
         return inquiry.run(history)
 
@@ -228,8 +230,8 @@ class OrderlyMachine(CopyMachine):
         """A shutdown needs no private disks."""
         self._system.disks.prepare_new_containers()
 
+    @override
     def stop(self) -> None:
-        """See ApplicationChange."""
         services = self._services
         with self._explaining():
             stop_gracefully(services, services.names)

@@ -7,6 +7,8 @@ from contextlib import closing, suppress
 from functools import partial
 from ipaddress import IPv4Address
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
@@ -55,12 +57,12 @@ class ServiceUpdate(ApplicationChange):
         self._stops: list[Stop] = []
         self._started_at = 0.0
 
+    @override
     def prepare(self) -> None:
-        """See ApplicationChange."""
         self._system.disks.prepare_new_containers()
 
+    @override
     def stop(self) -> None:
-        """See ApplicationChange."""
         services = self._services
         with self._explaining():
             self._old = self._find_addresses()
@@ -92,8 +94,8 @@ class ServiceUpdate(ApplicationChange):
             if IPv4Address(details.network_settings.networks[network].ipv4_address) >= highest:
                 return
 
+    @override
     def start(self) -> str:
-        """See ApplicationChange."""
         self._started_at = LIVE.now()
         self._host.callers.find_stale_calls = self._find_stale_calls
         with self._explaining():
@@ -143,8 +145,8 @@ class ServiceUpdate(ApplicationChange):
             )
             self._host.other_gaps[sentence] = None
 
+    @override
     def describe_effect(self) -> str:
-        """See ApplicationChange."""
         if self._old:
             move = f"{self._service} got another address"
             with suppress(BackendError):
@@ -156,14 +158,14 @@ class ServiceUpdate(ApplicationChange):
             self._host.edits.note()
         return "; ".join(filter(None, [*lines, move]))
 
+    @override
     def explain_doubt(self) -> str:
-        """See ApplicationChange."""
         if self._new.isdisjoint(self._old_addresses):
             return ""
         return f"the engine gave {self._service} its old address again"
 
+    @override
     def diagnose(self) -> Cause | None:
-        """See Examiner."""
         return next(filter(None, map(Stop.diagnose, self._stops)), None)
 
     def find_obstacle(self) -> Cause | None:
@@ -171,6 +173,6 @@ class ServiceUpdate(ApplicationChange):
         callers = sorted(self._callers_of_old(RECENT_CALL_S))
         return calls_old_address(callers, self._service) if callers else None
 
+    @override
     def quote_log(self) -> str:
-        """See ApplicationChange."""
         return self._host.logs.quote(self.nodes[0])

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.causes.records import Cause
@@ -53,12 +55,12 @@ class InterruptedUpdate(ApplicationChange):
         self._servers: set[str] = set()
         self._course: _Course | None = None
 
+    @override
     def prepare(self) -> None:
-        """See ApplicationChange."""
         self._update.prepare()
 
+    @override
     def stop(self) -> None:
-        """See ApplicationChange."""
         with self._explaining():
             self._servers = find_servers(self._system.backend)
         self._update.stop()
@@ -73,19 +75,19 @@ class InterruptedUpdate(ApplicationChange):
     def _kills(self) -> list[Kill]:
         return self._course.kills if self._course else []
 
+    @override
     def describe_effect(self) -> str:
-        """See ApplicationChange."""
         course = self._course
         with self._explaining():
             own = course.conclude() if course else ""
         return "; ".join(filter(None, [own, self._update.describe_effect()]))
 
+    @override
     def explain_doubt(self) -> str:
-        """See ApplicationChange."""
         return self._update.explain_doubt()
 
+    @override
     def diagnose(self) -> Cause | None:
-        """See Examiner."""
         of_kills = kills.explain_loss(self._kills) if self._kills else None
         return self._update.diagnose() or of_kills
 
@@ -101,8 +103,8 @@ class InterruptedUpdate(ApplicationChange):
             return self._update.experiment(history)
         return self._course.run_control()
 
+    @override
     def quote_log(self) -> str:
-        """See ApplicationChange."""
         return self._update.quote_log()
 
 
