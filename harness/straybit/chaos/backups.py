@@ -1,4 +1,4 @@
-"""What a kind of target can do with a user's commands for a backup and a restore."""
+"""The interface through which a target runs a user's backup and restore commands."""
 
 from __future__ import annotations
 
@@ -14,27 +14,32 @@ from straybit.chaos.history.problems import Problem
 
 
 class Loss(NamedTuple):
-    """The receipt of each node that has lost files, and a line if data may have survived."""
+    """The result of erasing a store's data: a receipt for each node that lost files.
+
+    `survivors` describes any data that may have survived.
+    """
 
     receipts: dict[str, str]
     survivors: str = ""
 
 
 class RestoreWitness(Protocol):
-    """Reads the data at two moments of a restore."""
+    """An observer that reads the data before and after the commands of a restore."""
 
     def inspect_empty(self, nodes: Collection[str]) -> None:
-        """These nodes have started without any files, and the next command will fill them."""
+        """Read the nodes that have started empty, before the next command fills them."""
 
     def inspect_restored(self, *, writer: str, file_count: int) -> None:
-        """The commands have ended, and the application does not run yet, apart from any `writer`.
+        """Read the restored data, before any service except `writer` uses it.
 
-        They have written `file_count` files to the volumes of the services that are no stores.
+        `file_count` is how many files the restore wrote to volumes of services that are not stores.
         """
 
 
 class Drill(Examiner, Protocol):
-    """The `nodes` of one store, or of the whole application. Methods raise InvalidTrial.
+    """The steps of backing up, erasing and restoring one store or a whole application.
+
+    Methods raise InvalidTrial.
 
     A command that names no service runs in the `leader`.
     """
@@ -43,19 +48,22 @@ class Drill(Examiner, Protocol):
     is_whole: bool
 
     def prepare(self) -> None:
-        """Find the folders of the data and the backups. Raises FlipIdError, too."""
+        """Find the folders of the data and the backups. May also raise FlipIdError."""
 
     def prepare_store(self) -> str:
-        """Let the stores behave like large ones. Return why one does not, or an empty string."""
+        """Make the stores behave like large ones. Return why that failed, or ""."""
 
     def churn(self) -> str:
         """Make the stores checkpoint or compact once. Return why that failed, if it did."""
 
     def begin_backup(self, leader: str) -> Future[str]:
-        """Start the command. Its result says how it has failed, and is empty after a success."""
+        """Start the backup command. The future gives its error, or "" after a success."""
 
     def filling_disk(self) -> AbstractContextManager[Callable[[], bool]]:
-        """Leave the backup almost no room during a block. Yield a check that it has used it up."""
+        """Keep the backup's disk almost full during a block.
+
+        Yield a function that tells whether the backup has used up the remaining space.
+        """
 
     def inspect_folder(self) -> FolderChange | None:
         """Count the files of the backups, if their folder is known."""
@@ -67,7 +75,7 @@ class Drill(Examiner, Protocol):
         """Kill the stores at one instant. Without a store, kill all nodes."""
 
     def end_interruption(self) -> None:
-        """Start them again, and wait until all services work."""
+        """Start the killed nodes again, and wait until all services work."""
 
     def halt(self) -> None:
         """Kill all nodes at one instant."""
@@ -76,7 +84,7 @@ class Drill(Examiner, Protocol):
         """Give the halted nodes new containers and empty volumes. `pattern` matches their data."""
 
     def restore(self, leader: str, witness: RestoreWitness) -> str:
-        """Run the commands, and start the nodes. Return how a command has failed, if one has."""
+        """Run the restore commands, and start the nodes. Return a command's error, or ""."""
 
     def await_application(self) -> bool:
         """Return whether all services work in time."""
@@ -85,11 +93,11 @@ class Drill(Examiner, Protocol):
         """Stop the stores and the services that use them, start them again, and wait for them."""
 
     def check_servers(self) -> list[Problem]:
-        """Run the own healthchecks of the stores, as far as they had passed before the backup."""
+        """Run those healthchecks of the stores that passed before the backup."""
 
 
 class Backups:
-    """A target without such commands."""
+    """The backups of a target. This default has none, and refuses every drill."""
 
     def drill(self, name: str, fault: str, *, keeps_old: bool, fills_disk: bool) -> Drill:
         """Return the drill of a name in `backups`. It changes nothing yet. Raises FlipIdError."""

@@ -22,7 +22,10 @@ from straybit.chaos.site import Site
 
 
 class ManualFaults:
-    """Applies faults through the log. Methods raise FlipIdError for an unknown service or group."""
+    """The faults that a test applies by hand, recorded in the fault log.
+
+    Methods raise FlipIdError for an unknown service or group.
+    """
 
     def __init__(self, site: Site, log: FaultLog) -> None:
         self._site = site
@@ -73,7 +76,10 @@ class ManualFaults:
             self._is_timed = was_timed
 
     def _waits_for(self, members: Collection[object]) -> bool:
-        """Return whether a start waits. One of a group may not be ready without the others."""
+        """Return whether starting these nodes waits until each is ready.
+
+        A member of a group may not become ready without the others.
+        """
         return not self._is_timed and len(members) == 1
 
     def begin(self, *values: Kill | Pause | Restart) -> None:

@@ -1,4 +1,4 @@
-"""What a kind of target can do to the disks of its nodes."""
+"""The interfaces through which a target damages the disks of its nodes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from straybit_faults.disk.protocol import FileStatus
 
 
 class StorageControl(Protocol):
-    """The disk and the clock of a storage node. Each method returns `before` and `after`."""
+    """Control of a storage node's disk and clock.
+
+    Each method returns the state `before` and `after` its change.
+    """
 
     def rot(self, bucket: str, key: str, offset: int, bit: int) -> Mapping[str, Any]:
         """Flip one bit of a stored object."""
@@ -49,16 +52,19 @@ class FileDamage(ABC):
 
     node: str
     history: RotHistory
-    """`inflict` sets this."""
+    """The record of the damage, which `inflict` sets."""
     needs_trial = True
-    """False if it needs neither preparation nor a workload, and is judged outside a trial, too."""
+    """Whether the damage needs a trial's preparation and workload.
+
+    If not, it is judged outside a trial, too.
+    """
 
     def prepare(self) -> None:  # noqa: B027 - optional
-        """See Fault."""
+        """Get ready to damage the file, before the workload starts."""
 
     @abstractmethod
     def inflict(self, written: Sequence[UniqueValues]) -> None:
-        """Change the file. `written` is what the workload has stored."""
+        """Damage the file. `written` is what the workload has stored."""
 
     @abstractmethod
     def inspect(self) -> FileStatus:
@@ -70,7 +76,7 @@ class FileDamage(ABC):
 
     @abstractmethod
     def find_copies(self) -> Mapping[str, str]:
-        """Return a file of each other node that has got the damaged bytes."""
+        """Return one file from each other node that has received the damaged bytes."""
 
     def is_down(self) -> bool:
         """Return whether the node has exited by itself, and is not coming back."""
@@ -96,18 +102,18 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def start(self) -> None:
-        """Start those that do not run."""
+        """Start the nodes that are not running."""
 
     @abstractmethod
     def start_crashed(self) -> bool:
-        """Start the users of these disks that have exited by themselves; return whether any had."""
+        """Start the crashed services that use these disks, and return whether there were any."""
 
     @abstractmethod
     def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
-        """Lose what the halted nodes have not synced, and return the result for each."""
+        """Discard what the halted nodes have not synced. Return the result for each node."""
 
     def keeps_writes(self, node: str, path: str) -> bool:
-        """Return whether a file is known to keep the writes through an application."""
+        """Return whether a file is known to hold writes made through the application."""
         return False
 
     @abstractmethod
@@ -116,11 +122,11 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def fill(self, free: int) -> int:
-        """Leave about `free` bytes on each disk, and return the most that any has."""
+        """Fill each disk until about `free` bytes remain. Return the largest remainder."""
 
     @abstractmethod
     def make_room(self) -> None:
-        """Undo `fill`."""
+        """Free the space that `fill` has taken."""
 
     @abstractmethod
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
@@ -146,18 +152,18 @@ class Disks:
     """Disks that are out of reach. A target overrides what it can do."""
 
     are_real = False
-    """Whether they are file systems, and not simulated inside the nodes."""
+    """Whether the disks are real file systems, and not simulated inside the nodes."""
 
     def of_nodes(self, members: Sequence[str], fault: str, *, halts: bool) -> NodeDisks:
-        """Return the disks for the fault of that name. Raises FlipIdError if it must not happen."""
+        """Return the disks of these nodes for a fault. Raises FlipIdError if it is refused."""
         raise UnsupportedError(f"{fault} needs the volumes of a compose file. Use Kill.")
 
     def damage(self, aim: RotAim) -> FileDamage:
-        """Return damage that has not happened yet. Raises FlipIdError if it must not."""
+        """Return the planned damage to one file. Raises FlipIdError if it is refused."""
         raise _out_of_reach(aim.host)
 
     def control(self, node: str, fault: str) -> StorageControl:
-        """Return the disk and the clock for the fault of that name. Raises FlipIdError."""
+        """Return the control of a node's disk and clock. Raises FlipIdError."""
         raise _out_of_reach(node)
 
     def missing_permission(self) -> str | None:
@@ -165,12 +171,12 @@ class Disks:
         return None
 
     def why_unwritten(self, service: str) -> str:
-        """Return a line unless the writes through an application change a service's volume."""
+        """Return why writes through the application miss a service's volume, or ""."""
         return "only a compose file has an application"
 
     @property
     def is_damaged(self) -> bool:
-        """Whether a fault has changed files or containers, so that the cluster is replaced."""
+        """Whether a fault has changed files or containers, so the cluster must be replaced."""
         return False
 
     def release(self) -> None:

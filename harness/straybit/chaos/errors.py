@@ -20,20 +20,23 @@ class Retry(Enum):
     """Whether a test without a verdict may be tried again."""
 
     NEVER = auto()
-    """The machine is not to blame."""
+    """The machine is not to blame, so the test is not repeated."""
     SLOWER = auto()
     """The system did badly on a busy machine.
 
     Another attempt at the same speed could pass by luck, so it takes slower motion.
     """
     AGAIN = auto()
-    """The machine spoiled the trial, whatever the system did."""
+    """The machine spoiled the trial, so the test is repeated as it is."""
     SEALED = auto()
     """The fault needs a sealed copy of the application, which the test does not have."""
 
 
 class _TrialError(Exception):
-    """Base class. `replay` is the command that replays the trial, or empty if there is none."""
+    """The base class of a trial's failures and errors.
+
+    `replay` is the command that replays the trial, or empty if there is none.
+    """
 
     def __init__(self, message: str, replay: str = "") -> None:
         super().__init__(message)
@@ -46,16 +49,16 @@ class TrialFailed(_TrialError, AssertionError):
     """An expectation was not met. The message says what happened instead."""
 
     appendix = ""
-    """An end of the message that must stay last, such as a test to copy."""
+    """The last part of the message, such as a test to copy, which advice must precede."""
     advice = ""
     """The paragraph that `add_advice` has added."""
     advice_parts: Sequence[Advice | Defect] = ()
-    """The records from which that paragraph was made."""
+    """The records from which the paragraph of advice was made."""
     outcome_line: str | None = None
     """A line of the message that only names the outcome, which a plainer one may replace."""
 
     def add_advice(self, *advice: Advice | Defect) -> None:
-        """Add a paragraph to the message."""
+        """Add a paragraph of advice to the message."""
         self.advice_parts = advice
         self.advice = "\n".join(describe_advice(advice))
         paragraphs = [str(self).removesuffix(self.appendix).rstrip(), self.advice, self.appendix]
@@ -71,7 +74,10 @@ class EarlyLossError(LateHarmError):
 
 
 class LaggingReplicaError(EarlyLossError):
-    """Before those faults, a replica lacks writes that others show. Only load can excuse that."""
+    """A replica lacked writes that other replicas had, before the faults began.
+
+    Only load on the machine can excuse that.
+    """
 
 
 class CommandError(TrialFailed):

@@ -9,22 +9,25 @@ from straybit.chaos.history.records import TrialHistory
 
 
 class Examiner(Protocol):
-    """Knows the containers that one fault has touched. A subclass overrides what it can answer.
+    """An object that finds causes of harm in the containers that one fault touched.
+
+    A subclass overrides what it can answer.
 
     A trial calls `diagnose` and `find_obstacle` before it is judged, and these only read.
     """
 
     def diagnose(self) -> Cause | None:
-        """Return what the fault has shown to be wrong with the set-up, which explains any harm."""
+        """Return a flaw in the set-up that the fault revealed, and that explains any harm."""
         return None
 
     def find_obstacle(self) -> Cause | None:
-        """Return what would explain a service that does not work again."""
+        """Return a likely reason why a service does not work again, or None."""
         return None
 
     def experiment(self, history: TrialHistory) -> Cause | None:
-        """Try why a service has not worked again in a judged trial. That may repair the system.
+        """Experiment to find why a service did not recover, after the trial is judged.
 
-        A result replaces that of `find_obstacle`. Raises BackendError, ProxyError and InvalidTrial.
+        This may repair the system. A result replaces that of `find_obstacle`. Raises BackendError,
+        ProxyError and InvalidTrial.
         """
         return None

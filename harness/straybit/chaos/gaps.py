@@ -1,4 +1,4 @@
-"""What keeps a test from passing, although none of its trials has seen harm.
+"""Gaps and defects, which keep a test from passing although no trial saw harm.
 
 A *gap* is something that the test could not look at. It has no verdict then, unless the user has
 accepted that gap by its name. A *defect* has shown outside the trials, and fails the test.
@@ -32,24 +32,27 @@ _PLAIN_NAME = re.compile(r"[\w./:-]*[\w./-]")
 
 @dataclass(frozen=True)
 class Gap:
-    """The `name` by which a description accepts a gap, and a `sentence` about it."""
+    """Something that a test could not check.
+
+    A description accepts the gap by its `name`, and `sentence` explains it.
+    """
 
     name: str
     sentence: str
 
     @classmethod
     def of_data(cls, owner: str, place: str, sentence: str) -> Gap:
-        """Return the gap of a folder or a table, or without a `place` of all that its owner has."""
+        """Return the gap for a folder or table, or without a `place` for all its owner's data."""
         return cls(":".join(filter(None, [ALL_DATA, owner, place])), sentence)
 
 
 def name_service_gap(service: str) -> str:
-    """Return the name of the gap that a left-out service is."""
+    """Return the name of the gap for a service that was left out."""
     return f"service:{service}"
 
 
 class DefectError(TrialFailed):
-    """The system has defects that no trial judges. The first is the worst."""
+    """An error for defects that were found outside any trial. The first is the worst."""
 
     def __init__(self, defects: Sequence[Defect]) -> None:
         worst, *others = defects
@@ -94,7 +97,10 @@ def find_unread(history: TrialHistory) -> Iterator[Gap]:
 
 
 def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
-    """Raise InvalidTrial unless each gap is accepted. The message has the line that does that."""
+    """Raise InvalidTrial unless every gap is accepted.
+
+    The message shows the line that would accept them.
+    """
     by_name = {gap.name: gap.sentence for gap in gaps if gap.name not in accepted}
     if not by_name:
         return

@@ -1,4 +1,4 @@
-"""What straybit's own kinds of `System` can tell a trial beyond the released interface."""
+"""The extensions of `System` that straybit's own targets offer to a trial."""
 
 from __future__ import annotations
 
@@ -38,36 +38,42 @@ class HealthProbe:
     run: Callable[[], Iterable[Problem]]
     _: KW_ONLY
     overwrites: bool = False
-    """Whether it writes what the state shows. It then runs only if the state is right."""
+    """Whether the probe overwrites data that the state shows.
+
+    Such a probe runs only if the state is right.
+    """
     is_symptom: bool = True
-    """Whether a trial runs it to notice a fault.
+    """Whether a trial runs this probe to notice a fault.
 
     One that only reports the fault itself would make any recovery look instant.
     """
     dependent: str = ""
-    """The service that it asks, if that can only work while the stores do.
+    """The probed service, if that service can only work while the stores do.
 
     Such a probe runs after all others have passed; see `checkers/dependents.py`.
     """
 
     @classmethod
     def of_user(cls, name: str, check: HealthCheck) -> HealthProbe:
-        """Return the probe of a user's function, which reports in its own words."""
+        """Return a probe that runs a user's function and reports its lines unchanged."""
         return cls(name, lambda: reported(check()))
 
 
 class Tracer(Protocol):
-    """Watches what the nodes send to each other."""
+    """A recorder of the messages that nodes send to each other."""
 
     def start(self) -> None:
-        """Begin to record, unless that has happened."""
+        """Start recording, unless it has already started."""
 
     def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterable[SentOn]:
-        """Return the wrong values of these flips that their receivers have sent on."""
+        """Return the wrong values that the receivers of these flips passed on to others."""
 
 
 class PendingUpdate(NamedTuple):
-    """Whether an update `is_pending`, a `sentence` about it, and the `gaps` that prevent it."""
+    """The result of looking for a pending update of the application.
+
+    `sentence` describes the update, and `gaps` are what prevents a rehearsal of it.
+    """
 
     is_pending: bool
     sentence: str
@@ -75,20 +81,20 @@ class PendingUpdate(NamedTuple):
 
 
 class InstrumentedSystem(System):
-    """A system with several probes, or with a memory of its damage."""
+    """A `System` with extras for trials, such as several probes or a record of damage."""
 
     probe_advice = ""
     """How to make a fault visible to the probes."""
     has_tests_own_probe = False
     """Whether the fixture `straybit_steady` has replaced all probes."""
     checksum = DEFAULT_CHECKSUM
-    """What the trial's uploads carry."""
+    """The checksum that the trial's uploads carry."""
     accepted_gaps: Collection[str] = ()
-    """The names of the gaps without which a test may pass."""
+    """The names of the gaps that the user has accepted, so that a test may pass."""
     tainted_baseline = ""
     """The damage from an earlier test or run that has become part of the baseline."""
     changes_uploads = False
-    """See `TrialHistory`. `prepare` sets this and `uploads`."""
+    """Whether a faulty balancer changes S3 uploads. `prepare` sets this and `uploads`."""
     uploads: GeneratedTraffic | None = None
     """The S3 requests that `drive` sends. They are in a log, and not among its answers."""
     probe_log: OperationLog | None = None
@@ -107,7 +113,7 @@ class InstrumentedSystem(System):
         """Tell the user if a new trial will do less than it was asked to."""
 
     def is_tampered_with(self) -> bool:
-        """Return whether a test has left something out of order by its own means."""
+        """Return whether a test has left the system out of order by its own actions."""
         return bool(self.backend.away())
 
     def has_unsent_traffic(self) -> bool:
@@ -138,11 +144,11 @@ class InstrumentedSystem(System):
         return ()
 
     def watch_update(self) -> UpdateWatch | None:
-        """Read the values of the user's tables and files instead, before an update."""
+        """Read the values in the user's tables and files before an update."""
         return None
 
     def find_dead(self, since: float) -> Sequence[str]:
-        """Return the nodes that have exited by themselves since then, and that nothing restarts."""
+        """Return the nodes that have crashed after `since`, and that nothing restarts."""
         return ()
 
     def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
@@ -166,7 +172,7 @@ class InstrumentedSystem(System):
         return ""
 
     def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
-        """Return lines of advice about log lines that could be a check, and have no pattern."""
+        """Return advice about log lines that may report damage, but match no pattern."""
         return ()
 
     def trace_writes(self, history: TrialHistory) -> WriteTrace:
@@ -174,7 +180,7 @@ class InstrumentedSystem(System):
         return WriteTrace()
 
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
-        """Return the causes of this harm, and remarks on them. This changes nothing."""
+        """Return the causes of the harm in a trial, with remarks. This changes nothing."""
         return ()
 
     def find_update(self) -> PendingUpdate:
@@ -190,11 +196,11 @@ class InstrumentedSystem(System):
         return ()
 
     def find_gaps(self) -> Sequence[Gap]:
-        """Return what no trial on this system can look at."""
+        """Return the gaps: the parts of this system that no trial can check."""
         return ()
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
-        """Return the nodes without a log in which `check`, or any, could report damage to these."""
+        """Return the nodes that have no log in which a check could report damage."""
         return ()
 
     def limits_reached(self, since: float) -> Sequence[str]:
@@ -202,4 +208,4 @@ class InstrumentedSystem(System):
         return ()
 
     def remember_damage(self) -> None:
-        """Remember what is wrong now, if it can outlive this object."""
+        """Record the current damage, if it can outlive this object."""

@@ -1,4 +1,4 @@
-"""What a kind of target can do for an operator: new containers, and nodes that come and go."""
+"""The interfaces through which a target replaces containers, and adds or removes nodes."""
 
 from __future__ import annotations
 
@@ -16,31 +16,31 @@ class NewContainers(Examiner, Protocol):
     """New containers for some nodes, until the end of the test. Methods raise InvalidTrial."""
 
     def prepare(self) -> None:
-        """Put the cluster on disks that may be harmed. Raises FlipIdError, too."""
+        """Move the cluster to disks that may be damaged. May also raise FlipIdError."""
 
 
 class Recreation(NewContainers, Protocol):
-    """They replace all the old ones at once."""
+    """New containers that replace all the old ones at once."""
 
     def stop(self) -> None:
         """Stop the nodes cleanly."""
 
     def start(self) -> None:
-        """Start them in their new containers, unless that has happened."""
+        """Start the nodes in their new containers, unless they already run there."""
 
 
 class ImageChange(NewContainers, Protocol):
-    """They have another image, and replace the old ones in turn."""
+    """New containers with another image, which replace the old ones one by one."""
 
     def stage(self, node: str) -> bool:
-        """Get ready while the node still runs. Return whether the image is new to it."""
+        """Prepare a running node's new container. Return whether its image will change."""
 
     def start(self, node: str) -> None:
-        """Start a node that has stopped, on that image."""
+        """Start a stopped node on the new image."""
 
 
 class ApplicationChange(Examiner, ABC):
-    """Something that stops `nodes` of a copy, after which the engine or compose starts them.
+    """An event that stops `nodes` of a copy, until the engine or compose starts them.
 
     Methods raise InvalidTrial.
     """
@@ -51,7 +51,7 @@ class ApplicationChange(Examiner, ABC):
 
     @abstractmethod
     def prepare(self) -> None:
-        """Get ready, before the workload."""
+        """Prepare the change, before the workload starts."""
 
     @abstractmethod
     def stop(self) -> None:
@@ -59,23 +59,26 @@ class ApplicationChange(Examiner, ABC):
 
     @abstractmethod
     def start(self) -> str:
-        """Start them again. Return how compose has failed, if it has."""
+        """Start the nodes again. Return compose's error, or an empty string."""
 
     def describe_effect(self) -> str:
-        """See Fault."""
+        """Return a line about what the change did, or an empty string."""
         return ""
 
     def explain_doubt(self) -> str:
-        """See Fault."""
+        """Return why the absence of harm would prove nothing, or an empty string."""
         return ""
 
     def quote_log(self) -> str:
-        """See Fault."""
+        """Return the end of a relevant log under a heading, or an empty string."""
         return ""
 
 
 class Machine(ApplicationChange):
-    """The machine of all nodes. `holders` are those on its `disks` that get the workload's data."""
+    """A reboot of the machine on which all nodes run.
+
+    `holders` are the nodes on its `disks` that receive the workload's data.
+    """
 
     disks: NodeDisks
     holders: Sequence[str]
@@ -84,10 +87,13 @@ class Machine(ApplicationChange):
 
 
 class MemberChange(Protocol):
-    """A node that comes or goes, until the end of the test. Methods raise InvalidTrial."""
+    """The addition or removal of a node, which lasts until the end of the test.
+
+    Methods raise InvalidTrial.
+    """
 
     def prepare(self) -> None:
-        """Get ready for the change, before the workload. Raises FlipIdError, too."""
+        """Prepare the change, before the workload starts. May also raise FlipIdError."""
 
     def perform(self) -> None:
         """Start or stop the node, and change the target's description."""
@@ -99,20 +105,25 @@ class Arrival(MemberChange, Protocol):
     peer: str
 
     def is_starting(self) -> bool:
-        """Return whether it runs, but does not listen yet."""
+        """Return whether the new node runs, but does not listen yet."""
 
     def await_start(self) -> None:
-        """Wait while it `is_starting`, for as long as a node may take to start."""
+        """Wait until the new node listens, for as long as a node may take to start."""
 
     def cut_off(self, *, from_test: bool) -> AbstractContextManager[None]:
-        """Let it reach no other node during a block. With `from_test`, it reaches no host."""
+        """Cut the new node off from all others during a block.
+
+        With `from_test`, it reaches no host at all.
+        """
 
     def search_volumes(self, pattern: str, *, shared: bool) -> set[str]:
-        """Return the matches in the volumes that are only its own, or in the `shared` ones."""
+        """Return a pattern's matches in the new node's own volumes, or in its shared ones."""
 
 
 class Maintenance:
-    """Nodes that can only be restarted. A target overrides what it can do.
+    """The maintenance operations of a target, which by default only restarts nodes.
+
+    A target overrides what it can do.
 
     The methods with a `fault` change nothing. They raise FlipIdError if it must not happen.
     """
@@ -134,27 +145,27 @@ class Maintenance:
         raise _needs_containers(fault)
 
     def recreation(self, nodes: Sequence[str], fault: str) -> Recreation:
-        """Return what `docker compose down` and `up` do to these nodes."""
+        """Return a change that recreates these nodes, as compose's `down` and `up` do."""
         raise _needs_containers(fault)
 
     def down_and_up(self, fault: str) -> ApplicationChange:
-        """Return these two commands, on the whole application."""
+        """Return a change that runs `down` and `up` on the whole application."""
         raise _needs_containers(fault)
 
     def next_update(self, fault: str) -> ApplicationChange:
-        """Return the next `docker compose up`, which must change something."""
+        """Return a change that runs the next `docker compose up`, which must alter something."""
         raise _needs_containers(fault)
 
     def interrupted_update(self, fault: str) -> ApplicationChange:
-        """Return the same, with kills in the middle of its migration, and an `up` after each."""
+        """Return an update whose migration is killed midway, with an `up` after each kill."""
         raise _needs_containers(fault)
 
     def rollback(self, fault: str) -> ApplicationChange:
-        """Return the `up` that takes that update back."""
+        """Return a change that undoes the update with another `up`."""
         raise _needs_containers(fault)
 
     def update(self, service: str, fault: str) -> ApplicationChange:
-        """Return a new container for one service, at another address."""
+        """Return a change that gives one service a new container at another address."""
         raise _needs_containers(fault)
 
     def reboot(self, fault: str, *, stores_late_s: float) -> Machine:
@@ -166,11 +177,11 @@ class Maintenance:
         raise _needs_containers(fault)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> Arrival:
-        """Return the start of a service that is not running."""
+        """Return a change that adds a service which is not running yet."""
         raise _needs_containers(fault)
 
     def departure(self, node: str, fault: str) -> MemberChange:
-        """Return the last stop of a node."""
+        """Return a change that stops a node for good."""
         raise _needs_containers(fault)
 
 

@@ -16,11 +16,11 @@ from straybit.target import Links
 from straybit_faults.client import STREAMS, ProxyServer, Stream
 
 DropCounter = Callable[[], int | None]
-"""Returns how many packets a cut has dropped, or None if it closes connections instead."""
+"""A function that counts the packets that a cut dropped; None if it closes connections."""
 
 
 class ClusterNetwork(Protocol):
-    """What a kind of target can do to its links."""
+    """The faults that a target can apply to the links between its nodes."""
 
     def links(self) -> Collection[str]:
         """Return the names of all links that can be cut."""
@@ -41,7 +41,7 @@ class ClusterNetwork(Protocol):
 
 
 class NetworkToxic(Fault):
-    """The toxic of `cluster.toxic`. `applied` comes from `ClusterNetwork.toxic`."""
+    """The fault that `cluster.toxic` applies. `applied` comes from `ClusterNetwork.toxic`."""
 
     def __init__(
         self,
@@ -61,7 +61,10 @@ class NetworkToxic(Fault):
 
     @override
     def receipts(self) -> list[str]:
-        """See Fault. Toxiproxy only confirms that it has a toxic."""
+        """Return a line for each toxic that the proxy lists.
+
+        Toxiproxy only confirms that it has a toxic.
+        """
         return [" ".join(toxic) for toxic in self.listed]
 
     @override
@@ -77,7 +80,7 @@ class ProxyPerLink:
         self._links = links
 
     def links(self) -> Collection[str]:
-        """See ClusterNetwork."""
+        """Return the names of all links that have a proxy."""
         return self._links.wires().keys()
 
     @contextmanager
@@ -106,7 +109,7 @@ class ProxyPerLink:
     def toxic(
         self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
     ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
-        """See ClusterNetwork."""
+        """Keep a toxic on these links during a block."""
         return network_toxic(self._server, kind, attributes, links, stream=stream)
 
 

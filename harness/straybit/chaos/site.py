@@ -1,4 +1,4 @@
-"""All that a target supplies for a cluster, and the values that bind faults to it."""
+"""The parts that a target supplies for a cluster, and the protocol of fault values."""
 
 from __future__ import annotations
 
@@ -40,7 +40,10 @@ class S3Service(Protocol):
 
 
 class NodeCommands:
-    """Nodes that run no commands. A target overrides what it can do."""
+    """Commands and addresses inside a target's nodes, which by default are unsupported.
+
+    A target overrides what it can do.
+    """
 
     leader_advice = "only a compose file can say which node is the leader"
 
@@ -64,7 +67,7 @@ class Site:
     nodes: Callable[[], Collection[str]] = tuple
     """Returns the names of all services."""
     described_nodes: Callable[[], Collection[str]] = tuple
-    """Returns the services that a description is about, without mere helpers."""
+    """Returns the services that a description covers, without helper services."""
     clock: WorkloadClock = LIVE
     system: InstrumentedSystem | None = None
     """What trials drive and observe. Without it, faults work, but nothing judges them."""
@@ -82,11 +85,11 @@ class Site:
     admit: Callable[[Store], None] = lambda _: None
     """Raises TargetError if the workload cannot use a store of the user's."""
     learn_application: Callable[[Store], None] | None = None
-    """Tries a store of the user's that stands for a whole application. Raises TargetError."""
+    """Tries out a user's store that stands for a whole application. Raises TargetError."""
     retire_topics: Callable[[], None] = lambda: None
     """Lets the next test have new topics in all brokers."""
     keep_data: Callable[[], None] = lambda: None
-    """Leaves what the drivers have written in the stores at the end, as evidence of a failure."""
+    """Keeps the drivers' data in the stores after the run, as evidence of a failure."""
 
     instance_of: Callable[[str], str] = lambda _: ""
     """Returns a text that changes when the test replaces a service, as for an upgrade."""
@@ -97,9 +100,9 @@ class Site:
     start_rank: Callable[[str], Sequence[int]] = lambda _: ()
     """Returns the key by which services are sorted when several start again."""
     probe_node: Callable[[str], str] = lambda _: ""
-    """Returns at once how the health probe of a service that is down fails; "" if it has none."""
+    """Returns the health probe's failure for a stopped service at once; "" without a probe."""
     check_replacements: Callable[[WorkloadSet | None], None] = lambda _: None
-    """Raises TrialFailed if a replacement outside all trials has harmed the last workload."""
+    """Raises TrialFailed if a container replaced outside any trial harmed the last workload."""
 
     receipts: list[Any] = field(default_factory=list)
     """The `HostReceipt` of each fault of a host so far."""
@@ -115,7 +118,10 @@ class Site:
         raise FlipIdError(f"there is no service {name!r}; {suggestion}")
 
     def single_nodes(self, names: str | Iterable[str]) -> list[str]:
-        """Like `members`, for one or more names. A service with replicas stands for each one."""
+        """Return the single nodes behind one or more names of services or groups.
+
+        A service with replicas stands for each of them.
+        """
         nodes: list[str] = []
         for name in [names] if isinstance(names, str) else names:
             nodes += self.groups.get(name) or self.members(name)
@@ -132,13 +138,19 @@ class Site:
         raise UnsupportedError(self.commands.leader_advice)
 
     def leader(self, among: Collection[str] | None = None, *, cut_off: Collection[str] = ()) -> str:
-        """Return the leader of that store. Raises InvalidTrial if there is none in time."""
+        """Return the leader of the first store that has one.
+
+        Raises InvalidTrial if there is none in time.
+        """
         store = self.store_with_leader(among)
         others = set() if among is None else store.nodes.keys() - set(among)
         return find_leader(store, self.clock, skip=others.union(cut_off))
 
     def follower(self, among: Collection[str] | None, *, cut_off: Collection[str]) -> str:
-        """Return another node of that store. Raises InvalidTrial and UnsupportedError."""
+        """Return a follower in the first store that has a leader.
+
+        Raises InvalidTrial and UnsupportedError.
+        """
         store = self.store_with_leader(among)
         find_leader(store, self.clock, skip=cut_off)  # during an election, any node may win
         others = set() if among is None else store.nodes.keys() - set(among)
@@ -150,4 +162,7 @@ class FaultValue(Protocol):
     """A value that any number of tests can pass to `cluster.trial`, such as `Isolate("eu")`."""
 
     def bind(self, site: Site) -> Fault | Sequence[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the faults that this value means on a cluster.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """

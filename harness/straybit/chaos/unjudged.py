@@ -23,7 +23,7 @@ from straybit.target import State, System
 
 
 class UnjudgedFaults:
-    """Keeps a checkpoint from before the first fault since the last trial or repair."""
+    """The faults that a test applied since the last trial or repair, with a prior checkpoint."""
 
     def __init__(self, log: FaultLog, workloads: Workloads) -> None:
         self._workloads = workloads
@@ -53,7 +53,10 @@ class UnjudgedFaults:
         self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
 
     def _baseline(self, system: System, *, is_undamaged: bool) -> State:
-        """Return the state to which a repair must lead. It may be read now if `is_undamaged`."""
+        """Return the state to which a repair must lead.
+
+        If the system `is_undamaged`, that may be its current state.
+        """
         if self.first_state is None:
             return system.golden()
         if is_undamaged:  # the test may have stored more data since it began
@@ -64,7 +67,10 @@ class UnjudgedFaults:
         return self.first_state
 
     def _repair_probes(self, system: InstrumentedSystem) -> list[HealthProbe]:
-        """A user's nodes may work without one that is still down. The model's probes notice."""
+        """Return a probe that fails while a fault is still active, if the system needs one.
+
+        A user's nodes may work while one of them is down. The model's own probes notice that.
+        """
 
         def unrepaired() -> list[Problem]:
             # The released `Backend` only has lines.

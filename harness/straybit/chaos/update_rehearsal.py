@@ -18,7 +18,7 @@ CAN_GO_BACK = "You can go back: the old images work on the updated data."
 WITH_KILLS = "In the test that kills its migration,"
 TAKE_A_BACKUP = "Take a backup first."
 WAY_BACK = "way-back"
-"""The gap of a test that requires a way back, if the old images start on data that has moved."""
+"""The gap of a test that requires a rollback, if the old images start on moved data."""
 MAX_NAMED_MOVES = 3
 
 
@@ -66,7 +66,7 @@ class UpdateRehearsal:
             require_no_gaps([gap], self.system.accepted_gaps)
 
     def _try_way_back(self, moves: Sequence[str]) -> None:
-        """Whatever happens on the way back is no result of the test."""
+        """Try a rollback, and note how it went. Its result does not affect the test."""
         trial = self.new_trial(Rollback())
         try:
             self._play(trial)
@@ -80,7 +80,10 @@ class UpdateRehearsal:
             self.trials.set_aside(trial)
 
     def _note_working(self, moves: Sequence[str]) -> None:
-        """An old image may start on data that has moved, and take it for an empty one."""
+        """Note whether a rollback whose old images work shows that the user can go back.
+
+        An old image may start on data that has moved, and take the database for an empty one.
+        """
         if not moves:
             self.trials.update_notes.append(CAN_GO_BACK)
             return

@@ -36,7 +36,7 @@ class UsersStores:
         self._added: list[Store] = []
 
     def open(self) -> None:
-        """Try the clients without a fault."""
+        """Try the user's clients without a fault, and build the stores that use them."""
         site = self._site
         unused = dict(self._clients)
         for store in site.stores():
@@ -80,7 +80,7 @@ class UsersStores:
         self._added.append(broker.store)
 
     def all(self) -> list[Store]:
-        """Return the stores of the target, in part with other clients, and the added ones."""
+        """Return the target's stores, with the user's clients where given, and the added ones."""
         described = [self._replacements.get(store, store) for store in self._site.stores()]
         return [*described, *self._added]
 
@@ -98,7 +98,10 @@ class UsersStores:
         return ClientConnection(self._clients[node], timeout_s if has_threads else None)
 
     def _replaced_nodes(self, store: Store) -> list[str]:
-        """An endpoint of S3 is no command, and a node may have none but `leader`."""
+        """Return the nodes of a store at which the user's clients replace the commands.
+
+        An endpoint of S3 is not a command, and a node's only command may be `leader`.
+        """
         with_keys = [node for node, kinds in store.nodes.items() if KEY_KINDS.intersection(kinds)]
         return [
             node
@@ -107,7 +110,10 @@ class UsersStores:
         ]
 
     def _with_clients(self, store: Store, nodes: Collection[str]) -> Store:
-        """A client reads as the commands beside it do, so that the nodes can be compared."""
+        """Return a copy of a store that uses the user's clients for these nodes.
+
+        A client reads as the other nodes' commands do, so that the nodes can be compared.
+        """
 
         def connect(node: str, timeout_s: float) -> Connection:
             return (self._connect if node in nodes else store.connect)(node, timeout_s)

@@ -1,4 +1,4 @@
-"""Whether the replicas of one log agree on the writes that they need not have.
+"""Check that the replicas of one log agree on the writes that they may keep or drop.
 
 Those were never acknowledged, or came after the backup that was restored.
 """
@@ -10,7 +10,7 @@ from straybit.chaos.history.operations import Status
 
 
 def find_split_writes(store: StoreLog) -> dict[str, set[str]]:
-    """Return the nodes that lack each such write in the end, although another replica has it."""
+    """Return, for each optional write that only some replicas have, those that lack it."""
     layout = store.layout
     if not layout.replicates_one_log:
         return {}

@@ -1,4 +1,4 @@
-"""Sentences about the writes through an application, which set old data apart from the latest."""
+"""Describe harm to the writes through an application, with old data apart from new."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from straybit.chaos.workload.values import value_of
 
 
 def is_old(write: Operation, log: StoreLog) -> bool:
-    """Return whether it was stored before the trial began."""
+    """Return whether a write was stored before the trial began."""
     return write.completed < log.layout.first_event
 
 

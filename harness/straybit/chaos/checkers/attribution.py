@@ -27,7 +27,7 @@ from straybit_faults.wire import Direction
 
 
 def names_of(receipt: Receipt) -> frozenset[str]:
-    """Return the names by which a notice can refer to this message: its target and its checksum."""
+    """Return the names by which a notice can refer to a message: its target and checksum."""
     names: set[str] = set()
     if target := Answer(request=receipt.identity or "").about:
         names.update((target, object_of(receipt)))
@@ -44,7 +44,7 @@ def object_of(receipt: Receipt) -> str:
 
 
 def _is_copy(receipt: Receipt, path: str) -> bool:
-    """Return whether a request has the bucket and the key of the object `path` in its own path.
+    """Return whether a request's path contains the bucket and key of the object `path`.
 
     A gateway may send such a copy to each replica, and its answer is then about all of them.
     """
@@ -62,7 +62,7 @@ def receiver_of(receipt: Receipt) -> str:
 
 
 def receiving_node(receipt: Receipt) -> str:
-    """Like `receiver_of`, without any port."""
+    """Return the node to which the changed message was sent, without any port."""
     return receiver_of(receipt).partition(PORT_SEPARATOR)[0]
 
 

@@ -22,21 +22,27 @@ from straybit.chaos.history.visitor import names_visitor
 T = TypeVar("T", Operation, Reading)
 
 STEADY_S = 2.0
-"""How long writes must keep succeeding. A longer pause between two successes is an outage."""
+"""How long writes must keep succeeding to count as available.
+
+A longer pause between two successes is an outage.
+"""
 TELLING_WRITES = 2
-"""How many of its last writes before a fault show that a node takes them."""
+"""How many of a node's last writes before a fault must succeed to show that it takes writes."""
 SYMPTOM_S = 1.0
 """How long a node must fail or lag before that counts as the effect of a fault."""
 
 
 class Availability(msgspec.Struct, frozen=True):
-    """The seconds from the fault to the successes that have lasted since; None without any."""
+    """How soon a store took writes again after a fault.
+
+    `after_s` is the time until the successes that have lasted since, or None without any.
+    """
 
     after_s: float | None
     is_steady: bool = False
     last_error: str = ""
     proxy: str = ""
-    """The user's proxy that this is about, if the nodes themselves have done better."""
+    """The user's proxy that this result is about, if the nodes themselves did better."""
 
 
 def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
@@ -58,7 +64,7 @@ def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
 
 
 def check_availability(history: TrialHistory, store: StoreLog, *, until: float) -> Availability:
-    """Return the result of the spared nodes, or if that is good, that of the worst proxy.
+    """Return how soon the spared nodes, or else the slowest proxy, took writes again.
 
     Only the writes that had ended by `until` count.
     """
@@ -94,7 +100,7 @@ def _through_any(
 
 
 def time_to_available(history: TrialHistory, *, until: float) -> float | None:
-    """Return the seconds that the slowest store took, or None if any took no writes."""
+    """Return the seconds until the slowest store took writes again; None if one never did."""
     stores = [store for store in write_logs(history) if spared_nodes(history, store)]
     times = [check_availability(history, store, until=until).after_s for store in stores]
     return None if None in times else max(filter(None, times), default=None)
@@ -146,7 +152,7 @@ def _writes_by_node(
 def _last_successes(
     history: TrialHistory, writes: Sequence[Operation], until: float, *, max_pause_s: float
 ) -> list[float]:
-    """Return the ends of the successes since the last failure or long pause, in order."""
+    """Return the end times of the successful writes since the last failure or long pause."""
     failed_at = max((write.began for write in writes if not write.is_ok), default=None)
     ends = sorted(write.ended for write in writes if failed_at is None or write.began > failed_at)
     first = len(ends)
@@ -162,7 +168,7 @@ def _last_successes(
 
 
 def find_symptoms(store: StoreLog, fault_at: float, *, since: float) -> Iterator[Problem]:
-    """Yield each node that worked before any fault, and has failed or lagged `since`."""
+    """Yield a problem for each node that worked before the fault, and then failed or lagged."""
     for node in store.layout.writers:
         writes = [write for write in store.writes if write.node == node]
         has_worked = all(write.is_ok for write in writes if write.began < fault_at)
@@ -203,7 +209,7 @@ def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
 def _first_lasting(
     operations: Sequence[T], has_failed: Callable[[T], object], since: float
 ) -> T | None:
-    """Return the first failure with which a series of them has lasted."""
+    """Return the first failed operation by which the failures have lasted `SYMPTOM_S`."""
     failing_since = None
     for operation in operations:
         if not has_failed(operation) or operation.ended < since:

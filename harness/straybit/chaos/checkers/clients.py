@@ -14,7 +14,7 @@ from straybit.target import Answer
 
 
 class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
-    """The answers of one trial."""
+    """The answers that clients got in one trial, sorted by what they show."""
 
     driven: tuple[Answer, ...]
     """The answers to the traffic that carried the faults."""
@@ -75,7 +75,10 @@ def driven_answers(history: TrialHistory) -> list[Answer]:
 
 
 def check_clients(history: TrialHistory) -> ClientFindings:
-    """Sort the answers. Earlier damage is ignored, unless this trial used the same resource."""
+    """Sort the clients' answers by the harm that they show.
+
+    Earlier damage is ignored, unless this trial used the same resource.
+    """
     driven = driven_answers(history)
     used = {answer.about for answer in driven}.union(*map(names_of, history.receipts))
     earlier = {(known.request, known.damage): known for known in history.earlier_damage}

@@ -17,13 +17,16 @@ DATA_RISKS = frozenset({Risk.LOST_WRITES, Risk.LOST_OLD_DATA, Risk.WRONG_DATA, R
 
 
 def stores_behind(findings: TrialFindings, risks: Iterable[Risk]) -> list[str]:
-    """Return the stores that have shown any of these risks; none if there is only one store."""
+    """Return the stores that showed any of these risks; none if the trial has only one store."""
     nodes = [node for risk in risks for node in nodes_behind(findings, risk)]
     return name_stores(findings.history, nodes)
 
 
 def nodes_behind(findings: TrialFindings, risk: Risk) -> list[str]:
-    """Return the nodes that have shown a risk, or all of their store. None may be known."""
+    """Return the nodes that showed a risk, or else all nodes of the affected store.
+
+    The list is empty if no node is known.
+    """
     find = _with_harmed_data if risk in DATA_RISKS else _with_harmed_service
     return list(dict.fromkeys(find(findings, risk)))
 

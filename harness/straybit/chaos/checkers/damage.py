@@ -17,7 +17,7 @@ from straybit.chaos.history.records import Damage, TrialHistory
 
 
 def check_damage(history: TrialHistory) -> Spread:
-    """Return the damage, and the way that it took."""
+    """Return the damage in the services' state, and how it spread."""
     spread = Spread(receivers_of(history), partial(_owner_of, history))
     excused_from, excused_until = excused_span(history)
     after_recovery = history.last_state(TrialStage.RECOVERY)
@@ -33,7 +33,7 @@ def check_damage(history: TrialHistory) -> Spread:
 
 
 def excused_span(history: TrialHistory) -> tuple[float, float]:
-    """Return from when until when a wrong value is no damage, provided that it goes away."""
+    """Return the period in which a wrong value is not damage, provided that it goes away."""
     if history.is_repair:
         return -math.inf, math.inf  # it may be what the test repairs
     disruptions = [period.began for period in history.periods if period.is_disruptive]

@@ -14,7 +14,7 @@ from straybit_faults.receipt import Receipt
 
 
 class Delivery(msgspec.Struct, frozen=True, kw_only=True):
-    """How far the faults of one trial got."""
+    """The evidence that the faults of one trial reached the system."""
 
     receipts: tuple[Receipt, ...]
     """The proxy's receipts, with the time at which each message was read in `felt`."""
@@ -36,7 +36,10 @@ class Delivery(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def check_delivery(history: TrialHistory, notices: Mapping[int, Sequence[Notice]]) -> Delivery:
-    """Return how far the faults got. `notices` are those of each receipt, in order of time."""
+    """Return which faults reached the system, and which changed messages were read.
+
+    `notices` are those of each receipt, in order of time.
+    """
     read_times = find_read_times(history)
     receipts = []
     denied_by = set()
@@ -81,7 +84,10 @@ def is_in_proxy(receipt: Receipt) -> bool:
 
 
 def needs_reading(receipt: Receipt, period: FaultPeriod) -> bool:
-    """Return False for a delay or a dropped message, which takes effect at once."""
+    """Return whether a fault takes effect only once its message is read.
+
+    A delay or a dropped message takes effect at once.
+    """
     return receipt.is_about_content and not receipt.dropped and not period.only_delays
 
 

@@ -14,7 +14,10 @@ from straybit.chaos.history.problems import ProblemKind, short_name
 from straybit.chaos.history.records import ProbeResult, TrialHistory
 
 TELLING_EXITS = 2
-"""The first may still belong to a start from before the stores worked."""
+"""How many exits show that a dependent keeps exiting.
+
+The first may still belong to a start from before the stores worked.
+"""
 
 
 def stores_work_since(history: TrialHistory) -> float:
@@ -61,7 +64,7 @@ def find_any_failed_dependent(history: TrialHistory) -> str:
 
 
 def lacks_only_subscription(history: TrialHistory) -> bool:
-    """Return whether that was all that the last round of the recovery has found."""
+    """Return whether a missing subscription was the only problem in the last round of probes."""
     last = history.rounds(TrialStage.RECOVERY)[-1:]
     kinds = {problem.kind for probes in last for problem in probes.failures}
     return kinds == {ProblemKind.UNSUBSCRIBED}
@@ -77,7 +80,10 @@ def find_stranded(history: TrialHistory) -> ProbeResult | None:
 
 
 def has_store_returned(history: TrialHistory) -> bool:
-    """Return False if the faults have only hit dependents, or a store is back without its data."""
+    """Return whether the faults took a store away, and it came back with its data.
+
+    That is false if they only hit dependents.
+    """
     if any(period.emptied_services for period in history.periods):
         return False
     hit = {short_name(name) for period in history.periods for name in period.services}
@@ -99,10 +105,13 @@ def keeps_exiting(history: TrialHistory) -> bool:
 
 
 def blameless(history: TrialHistory) -> set[str]:
-    """Return the services that need not work yet, because a store or another service does not."""
+    """Return the dependents that need not work yet, since a store or another service is down."""
     return set(history.dependents) - {find_failed_dependent(history, Risk.NO_RECOVERY)}
 
 
 def own_budget_since(history: TrialHistory) -> float | None:
-    """Return when the stores recovered, if only a dependent still fails. It gets a whole budget."""
+    """Return when the stores recovered, if only a dependent still fails.
+
+    That dependent gets a whole budget from then on.
+    """
     return stores_work_since(history) if find_failed_dependent(history, Risk.NO_RECOVERY) else None

@@ -15,13 +15,13 @@ from straybit_faults.receipt import Receipt
 
 
 class DetectionFindings(msgspec.Struct, frozen=True, kw_only=True):
-    """The notices of one trial."""
+    """The notices of one trial, matched to the changed messages that they report."""
 
     receipts: list[Receipt]
     by_receipt: dict[int, list[Notice]]
     """The notices about each message, by the `seq` of its receipt."""
     detections: tuple[Detection, ...]
-    """The same notices in order of time; `at_s` is on the system's clock."""
+    """The matched notices in order of time; `at_s` is on the system's clock."""
     unattributed: tuple[str, ...]
     """A line for each notice that no trial's flip explains."""
 

@@ -1,4 +1,4 @@
-"""The answers of all checkers about one history, and what follows from several of them."""
+"""The results of all checkers for one history, and the conclusions drawn from them."""
 
 from __future__ import annotations
 
@@ -26,14 +26,17 @@ from straybit.quoting.excerpts import one_line
 
 
 class TrialFindings:
-    """Runs each checker at most once. Create a new one when the history has grown."""
+    """The results of all checkers for one history, each computed at most once.
+
+    Create a new one when the history has grown.
+    """
 
     def __init__(self, history: TrialHistory) -> None:
         self.history = history
 
     @cached_property
     def clients(self) -> ClientFindings:
-        """What clients got."""
+        """The answers that clients got, sorted by what they show."""
         return check_clients(self.history)
 
     @cached_property
@@ -142,7 +145,7 @@ class TrialFindings:
 
     @cached_property
     def final_state(self) -> StateReading:
-        """The reading that says which services are `unresponsive`, and why."""
+        """The reading of the state that says which services are `unresponsive`, and why."""
         after_recovery = self.history.last_state(TrialStage.RECOVERY)
         if after_recovery.unresponsive:
             return after_recovery
@@ -150,7 +153,7 @@ class TrialFindings:
 
     @cached_property
     def unresponsive(self) -> tuple[str, ...]:
-        """The services that never told their state again."""
+        """The services that never reported their state again."""
         silent = self.final_state.unresponsive
         refusals = [rot for rot in self.rots if rot.refusal]
         if any(rot.latest.is_down for rot in refusals):  # the others may need that node
@@ -192,14 +195,14 @@ class TrialFindings:
 
     @property
     def lasting_problems(self) -> tuple[str, ...]:
-        """What rules out a recovery, however long the trial waits for its probes."""
+        """The problems that rule out a recovery, however long the trial waits for its probes."""
         stored = tuple(f"{answer.request} {answer.damage}" for answer in self.clients.stored)
         halted = (self.history.halt.reason,) if self.history.halt else ()
         return stored or halted or self._aftershock_problems or self.history.away
 
     @cached_property
     def _stalls(self) -> list[str]:
-        """What has stopped working beside a refusal of a damaged file, and should not have."""
+        """The workloads that wrongly stalled while a node refused to use a damaged file."""
         if not any(rot.refusal for rot in self.rots):
             return []
         return [line for data in self.data for line in data.describe_stalls()]
@@ -253,7 +256,7 @@ class TrialFindings:
 
     @property
     def had_visible_effect(self) -> bool:
-        """Whether anything has shown what the faults did."""
+        """Whether the faults had any visible effect, such as a rejection, a crash or damage."""
         # A log line is not a rejection: a service may log an error and use the message anyway.
         was_rejected = any(detection.by != "log" for detection in self.detection.detections)
         clients = self.clients

@@ -28,7 +28,7 @@ def doubts_about_copies(history: TrialHistory) -> Iterator[str]:
 
 
 def has_unread_copy(history: TrialHistory) -> bool:
-    """Return whether a node has installed a copy since the audit has read it."""
+    """Return whether a node installed a full copy after the audit had read that node."""
     for copy in history.full_copies:
         reading = _audit_of(copy, history)
         if reading and copy.receipt and reading.began < copy.receipt.at:
@@ -37,7 +37,10 @@ def has_unread_copy(history: TrialHistory) -> bool:
 
 
 def is_left_behind(copy: FullCopy, history: TrialHistory) -> bool:
-    """Return whether the node got no copy. It says so, or lacks all the writes that need one."""
+    """Return whether a node failed to get the full copy that it needs.
+
+    Either it logged that, or it lacks all the writes that only a full copy could bring.
+    """
     if copy.receipt:
         return False
     if copy.refusal:

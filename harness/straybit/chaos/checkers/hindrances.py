@@ -19,16 +19,16 @@ NOT_UP = frozenset({ProblemKind.DOWN, ProblemKind.UNHEALTHY})
 MAY_TIME_OUT = frozenset({ProblemKind.FAILED_REQUEST, ProblemKind.UNHEALTHY})
 """The problems that a slow answer can cause. Data that cannot be read is none of them."""
 MIN_LOST_SHARE = 0.25
-"""A wait that has lost less of its time had a machine that was idle for much of it."""
+"""The share of a wait that load must have taken for the machine to count as busy."""
 SLOW_PROBE_S = 2.0
-"""A probe that fails sooner has got an error, and no timeout."""
+"""The time after which a failed probe counts as a timeout, and not as an error."""
 RECENT_ROUNDS = 3
-"""A service still answers if one of so many last rounds has passed."""
+"""How many of the last rounds of probes are searched for a sign that a service answers."""
 MAX_NAMED_HOSTS = 3
 
 
 def excuse_slowness(findings: TrialFindings, limit_s: float) -> str:
-    """Return the load under which a system was still starting, or only answered slowly; or ""."""
+    """Return a sentence that blames load for a slow start or slow answers, or ""."""
     history = findings.history
     if not (load := history.load.excuse or history.load.overload):
         return ""
@@ -40,7 +40,7 @@ def excuse_slowness(findings: TrialFindings, limit_s: float) -> str:
 
 
 def _is_still_starting(findings: TrialFindings) -> bool:
-    """Return whether all that fails is at work on its start, on a machine that stayed busy."""
+    """Return whether every failing node is still starting, on a machine that stayed busy."""
     history, bounds = findings.history, findings.recovery
     starting = _nodes_with(history, HindranceKind.STARTING)
     has_exited = any(short_name(exit.service) in starting for exit in history.exits)
@@ -50,7 +50,7 @@ def _is_still_starting(findings: TrialFindings) -> bool:
 
 
 def _answers_slowly(findings: TrialFindings, limit_s: float) -> bool:
-    """Return whether it has worked in time, and only a timeout under load has failed since."""
+    """Return whether the system recovered in time, and then only timed out under load."""
     history = findings.history
     rounds = history.rounds(TrialStage.RECOVERY)
     kinds = {failure.kind for failure in findings.recovery.failures}
@@ -71,7 +71,7 @@ def _answers_slowly(findings: TrialFindings, limit_s: float) -> bool:
 
 
 def _was_busy(history: TrialHistory, seconds: float, *, since: float) -> bool:
-    """Return whether the load has taken a good part of a period."""
+    """Return whether load on the machine took a large share of a period."""
     return seconds - net_time_s(history, seconds, since=since) > MIN_LOST_SHARE * seconds
 
 
@@ -89,7 +89,10 @@ def blame_seal(findings: TrialFindings) -> str:
 
 
 def describe_blocked_call(hindrance: Hindrance) -> str:
-    """Name the hosts, and the key that allows them. The last sentence has no full stop."""
+    """Describe the hosts that the seal blocked, and the setting that allows them.
+
+    The last sentence has no full stop.
+    """
     hosts = ", ".join(hindrance.hosts[:MAX_NAMED_HOSTS])
     return (
         f"the seal of the copy has blocked the calls of {hindrance.caller} to {hosts}. "

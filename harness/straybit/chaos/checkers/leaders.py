@@ -14,7 +14,10 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import StoreSurvey
 
 MAX_GAP_S = 1.0
-"""Between two writes that are further apart, a node may have lost the lead, and won it back."""
+"""The longest gap between two writes in which a node is taken to have stayed the leader.
+
+In a longer one, it may have lost the lead and won it back.
+"""
 
 
 @dataclass(frozen=True)
@@ -27,7 +30,7 @@ class Handover:
 
 
 def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover] | None:
-    """Return None if the writes to a store do not show who has led it."""
+    """Return the changes of leader in a store, or None if its writes do not show them."""
     log = next((one for one in write_logs(history) if one.layout.name == survey.name), None)
     if log is None or not survey.only_leaders_write:
         return None
@@ -48,7 +51,7 @@ def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover]
 
 
 def _amid(writes: Sequence[Operation], others: Sequence[Operation]) -> Iterator[float]:
-    """Yield the times of each write that came wholly between two of another node."""
+    """Yield the start and end of each write that fell between two writes of another node."""
     starts = [other.began for other in others]
     ends = sorted(other.ended for other in others)
     for write in writes:

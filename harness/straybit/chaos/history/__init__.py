@@ -1,1 +1,1 @@
-"""What a trial did and saw. Trials write these records, and checkers read them."""
+"""The records of what a trial did and saw. Trials write these records, and checkers read them."""

@@ -6,7 +6,7 @@ import msgspec
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True):
-    """How many files the backup's folder had at the disaster, from before the backup and since."""
+    """The numbers of old and new files in the backup's folder when the disaster struck."""
 
     path: str
     old_files: int
@@ -14,19 +14,22 @@ class FolderChange(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BackupRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
-    """The backup that was restored. Its events have the numbers that operations have, too."""
+    """The record of the backup that was restored.
+
+    Its events are numbered in the same series as those of operations.
+    """
 
     began: float
     ended: float
     first_event: int
     lags_s: dict[str, float] = {}
-    """For each node that lacked a write just before the backup, the age of the oldest one."""
+    """For each node that lacked writes just before the backup, the age of the oldest."""
     forgiven: tuple[str, ...] = ()
-    """The keys that were missing before it: lost in a kill, or not yet finished by a worker."""
+    """The keys already missing before the backup: lost in a kill, or still with a worker."""
     interruption: str = ""
     """What straybit did during the backup, as in `the disk of /backups was full`."""
     later_failure: str = ""
-    """What has made a later backup fail, before the disaster."""
+    """The reason why a later backup failed, before the disaster."""
     why_calm: str = ""
     """Why the store was not made to checkpoint or compact during the backup."""
 
@@ -36,13 +39,13 @@ class BackupRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     archive: str = ""
     """What a node said is wrong with the archive of its log."""
     survivors: str = ""
-    """Which data outlasted the disaster."""
+    """A description of any data that survived the disaster."""
     own_losses: int | None = None
     """How many of the user's datasets the new, empty server lacked. None if none was started."""
 
     restored_files: int = 0
     """How many files the restore has put into the volumes of the services that are no stores."""
     lacks_restart: bool = False
-    """Whether the application took too long to work, so that it was not restarted once more."""
+    """Whether the last restart was skipped, because the application was too slow to work."""
     restored_event: int = 0
-    """It is 0 until the commands of the restore have ended."""
+    """The event at which the restore commands ended; 0 until then."""

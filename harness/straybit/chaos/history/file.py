@@ -35,7 +35,10 @@ _DECODERS: dict[int, msgspec.json.Decoder[Any]] = {
 
 
 def mask_history(history: TrialHistory) -> TrialHistory:
-    """Return `gate.mask_data(history)`, without searching the keys that a workload has made up."""
+    """Return a history with its secrets masked.
+
+    This equals `gate.mask_data(history)`, but skips the keys that a workload has made up.
+    """
 
     @cache
     def has_secret(*texts: str) -> bool:

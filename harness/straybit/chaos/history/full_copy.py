@@ -1,4 +1,4 @@
-"""What `outrun_log` has done to a node, and what that node has logged about it."""
+"""Records of how `outrun_log` forced a node to need a full copy, and what the node logged."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import msgspec
 from straybit.chaos.durations import format_duration
 
 OUTRUN = "outrun_log"
-"""The method's name, which the facts about a store use like that of a fault."""
+"""The name of `outrun_log`, which the facts about a store use like the name of a fault."""
 
 
 class LoggedLine(msgspec.Struct, frozen=True):
@@ -18,7 +18,7 @@ class LoggedLine(msgspec.Struct, frozen=True):
 
 
 class FullCopy(msgspec.Struct, kw_only=True):
-    """A node whose peers had dropped the log that it lacks, by the time `ended`."""
+    """The record of a node that needs a full copy, since its peers dropped the log it lacks."""
 
     store: str
     node: str
@@ -29,9 +29,9 @@ class FullCopy(msgspec.Struct, kw_only=True):
     keys: tuple[str, ...]
     """Acknowledged writes of the workload that only a full copy can bring to the node."""
     receipt: LoggedLine | None = None
-    """Where the node says that it has installed one."""
+    """The log line in which the node reports that it has installed a full copy."""
     refusal: LoggedLine | None = None
-    """Where it says that it cannot catch up."""
+    """The log line in which the node reports that it cannot catch up."""
 
     def __str__(self) -> str:
         filler = describe_filler(self.filler_writes, self.filler_bytes, self.ended - self.began)
@@ -45,6 +45,6 @@ class FullCopy(msgspec.Struct, kw_only=True):
 
 
 def describe_filler(writes: int, size: int, took_s: float) -> str:
-    """Return words such as `32 extra writes (2.1 MB) in 1.4 s`."""
+    """Describe the filler writes, as in `32 extra writes (2.1 MB) in 1.4 s`."""
     megabytes = f" ({size / 1e6:.1f} MB)" if size else ""
     return f"{writes:,} extra writes{megabytes} in {format_duration(took_s)}"

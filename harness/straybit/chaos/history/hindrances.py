@@ -1,4 +1,4 @@
-"""What was seen of a node that has not come back, and may not be to blame for that."""
+"""Evidence that a node which did not come back may have been held up from outside."""
 
 from __future__ import annotations
 
@@ -11,15 +11,18 @@ class HindranceKind(StrEnum):
     """What may have held a node up."""
 
     STARTING = "starting"
-    """Its process began during the trial, and still used or wanted a processor all the time."""
+    """The node started during the trial, and used or waited for a processor all the time."""
     NEW_BLOCKED_CALL = "new blocked call"
-    """A new container has called hosts behind the seal, which its service had never called."""
+    """A new container called blocked hosts that its service had never called before."""
     OLD_BLOCKED_CALL = "old blocked call"
-    """It has a new container, and its service had worked in spite of calls to these hosts."""
+    """A new container called blocked hosts, but its service had worked despite such calls."""
 
 
 class Hindrance(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The `caller` of the `hosts` is the node's service, or one for which compose let it wait."""
+    """Something that may have kept a node from coming back.
+
+    The `caller` of the `hosts` is the node's service, or one for which compose made it wait.
+    """
 
     node: str
     kind: HindranceKind

@@ -8,7 +8,10 @@ import msgspec
 
 
 class Guarantee(StrEnum):
-    """What a level amounts to, whatever its name. Each includes those before it."""
+    """What an isolation level guarantees, whatever its name.
+
+    Each guarantee includes those before it.
+    """
 
     NO_DIRTY_WRITES = "no dirty writes"
     NO_DIRTY_READS = "no dirty reads"
@@ -18,7 +21,7 @@ class Guarantee(StrEnum):
     SERIALIZABILITY = "serializability"
 
     def includes(self, other: Guarantee) -> bool:
-        """Return whether it is at least as strong."""
+        """Return whether this guarantee is at least as strong as `other`."""
         members = list(Guarantee)
         return members.index(self) >= members.index(other)
 
@@ -30,16 +33,22 @@ STANDARD_LEVELS = {
     "snapshot isolation": Guarantee.SNAPSHOT_ISOLATION,
     "serializable": Guarantee.SERIALIZABILITY,
 }
-"""The least that each name means. A store may promise more under the same name."""
+"""The least that each standard isolation level guarantees.
+
+A store may promise more under the same name.
+"""
 
 
 def parse_level(text: str) -> str:
-    """Return a level as `STANDARD_LEVELS` spells it, such as for `REPEATABLE-READ`."""
+    """Return an isolation level such as `REPEATABLE-READ` as `STANDARD_LEVELS` spells it."""
     return " ".join(text.lower().replace("-", " ").replace("_", " ").split())
 
 
 class Isolation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """`levels` has all that the store offers, the weakest first. `manual` is their source."""
+    """A store's isolation level in force, and the levels that it offers.
+
+    `levels` has the weakest first, and `manual` is their source.
+    """
 
     level: str
     levels: dict[str, Guarantee]
@@ -47,11 +56,11 @@ class Isolation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def guarantee(self) -> Guarantee:
-        """What the level in force amounts to."""
+        """The guarantee of the isolation level in force."""
         return self.levels[self.level]
 
     def meaning_of(self, level: str) -> Guarantee:
-        """Return what a test asks for with the name of a level."""
+        """Return the guarantee that a test asks for when it names an isolation level."""
         standard = STANDARD_LEVELS[level]
         own = self.levels.get(level, standard)
         return own if own.includes(standard) else standard

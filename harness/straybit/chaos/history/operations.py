@@ -31,7 +31,7 @@ READ_BACK_STAGES = (TrialStage.RECOVERY, TrialStage.AFTERSHOCK)
 
 
 class Origin(StrEnum):
-    """Who has sent a request."""
+    """The sender of a request."""
 
     WORKLOAD = "workload"
     MIXED = "mixed"
@@ -44,12 +44,12 @@ class Origin(StrEnum):
 
     @property
     def is_workload(self) -> bool:
-        """Whether it is one of the workloads."""
+        """Whether the sender is one of the workloads."""
         return self not in (Origin.PROBE, Origin.TRAFFIC, Origin.TEST)
 
 
 class DataModel(StrEnum):
-    """What a workload writes."""
+    """The kind of data that a workload writes."""
 
     ONCE = "once"
     """Keys that are written once."""
@@ -60,12 +60,12 @@ class DataModel(StrEnum):
 
     @property
     def is_usual(self) -> bool:
-        """Whether a store that suits it gets it in every trial."""
+        """Whether every trial runs this workload on the stores that support it."""
         return self in (DataModel.ONCE, DataModel.MESSAGES)
 
     @property
     def origin(self) -> Origin:
-        """That of its operations."""
+        """The origin under which this workload's operations are logged."""
         return Origin.WORKLOAD if self.is_usual else Origin(self.value)
 
 
@@ -80,12 +80,15 @@ class Status(StrEnum):
 
 
 class Put(msgspec.Struct, frozen=True, tag="put", omit_defaults=True):
-    """Store a value, given by its digest; None for a file. An empty key creates a bucket."""
+    """A request to store a value, given by its digest, which is None for a file.
+
+    An empty key creates a bucket.
+    """
 
     key: str
     value: str | None = None
     how: str = ""
-    """The name of any other way than a plain upload, such as `COPY`."""
+    """The name of the kind of upload, such as `COPY`, unless it is a plain one."""
 
 
 class PutIf(msgspec.Struct, frozen=True, tag="put-if"):
@@ -115,9 +118,9 @@ class List(msgspec.Struct, frozen=True, tag="list", omit_defaults=True):
 
 
 class Send(msgspec.Struct, frozen=True, tag="send", omit_defaults=True):
-    """Send a batch of messages, of which `key` is the first.
+    """A request to send a batch of messages, of which `key` is the first.
 
-    The flags say what an earlier round of a storm has checked, so that this one does not owe it.
+    The flags say what an earlier round of a storm has checked, so that this round need not.
     """
 
     key: str
@@ -155,7 +158,10 @@ Request = Put | PutIf | Get | Delete | List | Send | Receive | ReadLog | AskBack
 
 
 class LoggedMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A message by its key. Any other value than that of a key is quoted instead."""
+    """A message in the log, identified by its key.
+
+    If the message is not the value of any key, `key` quotes it instead.
+    """
 
     key: str
     partition: int = 0
@@ -163,7 +169,7 @@ class LoggedMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class HttpReply(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The status (0 without a reply), S3's error code, and the client's check that failed."""
+    """An HTTP reply: its status (0 if none), S3's error code, and any failed client check."""
 
     status: int = 200
     code: str = ""
@@ -186,7 +192,7 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     result: str | None = None
     """The digest of what a Get returned, or None if there was no such key."""
     listed: dict[str, str | None] | None = None
-    """The same for a List, but only for the keys that differ from the node's previous one."""
+    """The digests that a List returned, for the keys that differ from the node's last List."""
     repeats: dict[str, int] | None = None
     """How often a List showed a key, if more often than ever before; None if it cannot tell."""
     error: str = ""
@@ -196,28 +202,31 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     origin: Origin = Origin.WORKLOAD
     stage: TrialStage = TrialStage.FAULT
     store: str = ""
-    """Requests with different stores may reach different data."""
+    """The name of the store. Requests to different stores may reach different data."""
     reading: int = 0
-    """The reads that were sent together, to meet every key or server, share this number."""
+    """A number shared by the reads that were sent together to cover every key or server."""
 
     # Only for brokers
     messages: tuple[LoggedMessage, ...] = ()
     is_end: bool = False
-    """Whether the broker has said that nothing follows."""
+    """Whether the broker reported that no more messages follow."""
 
     # Only for transactions
     lists: tuple[tuple[int, ...], ...] = ()
     """The result of each read, if the transaction was committed."""
     is_from_replica: bool = False
     was_aborted: bool = False
-    """Whether the store has rolled it back. Any other refusal came before it could conflict."""
+    """Whether the store rolled the transaction back.
+
+    Any other refusal came before it could conflict.
+    """
 
     # Only for S3
     bucket: str = ""
     link: str = ""
     http: HttpReply = HttpReply()
     differences: tuple[tuple[int, int], ...] = ()
-    """The pairs of bytes, sent and read, by which a result differs from an upload that failed."""
+    """The (sent, read) byte pairs in which a result differs from an upload that failed."""
 
     @property
     def is_ok(self) -> bool:
@@ -231,7 +240,7 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def steps(self) -> tuple[tuple[int, int | None], ...]:
-        """Those of a transaction."""
+        """The steps of a transaction; empty for any other request."""
         return self.request.steps if isinstance(self.request, Transact) else ()
 
     @property
@@ -250,13 +259,13 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     proxies: tuple[str, ...] = ()
     """The user's balancers and poolers, through which further writes went."""
     has_no_followers: bool = False
-    """Whether all of them took every write in the first round of a storm."""
+    """Whether every writer accepted every write in the first round of a storm."""
     readers: tuple[str, ...] = ()
     """The nodes that could be read before the fault."""
     replicas: tuple[str, ...] = ()
     """The nodes that showed all writes before the fault, and so must show all later ones."""
     joined: tuple[str, ...] = ()
-    """The nodes that came during the trial. Those that have left are in none of these lists."""
+    """The nodes that joined during the trial. Nodes that left are in none of these lists."""
     holders: dict[str, tuple[str, ...]] = {}
     """For a writer, the nodes that showed all writes through it."""
     copies: int = 1
@@ -266,25 +275,28 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     reads_own_copies: bool = False
     """Whether a read shows the node's own replica, and not what an application would get."""
     left_out: dict[str, str] = {}
-    """The reason for each kind of operation that did not work alone, and for each node."""
+    """Why each omitted node or kind of operation was left out of the workload."""
     keeps_data_s: float | None = None
     """The age at which a write may expire."""
     is_cache: bool = False
-    """Whether the user lets it lose any write."""
+    """Whether the user allows the store to lose any write."""
     first_event: int = 0
-    """Writes that were invoked before this are from an earlier trial."""
+    """The first event of this trial. Writes invoked before it are from an earlier trial."""
     owed_until: int | None = None
-    """In a storm, the event from which writes end too late for this round. The next has them."""
+    """In a storm, the event after which writes end too late for this round to check.
+
+    The next round checks them.
+    """
     swept: int = 0
     """How many keys of earlier rounds were read and found intact, and so are not in the log."""
     oldest_swept_at: float | None = None
-    """When the oldest write of those keys ended, if they were written once."""
+    """When the oldest write of the swept keys ended, if they were written once."""
     last_audit: int | None = None
     """The event with which the last reading of all writes through every node began."""
     overdue_from: int | None = None
-    """The event from which the reads of that audit came after the budget for catching up."""
+    """The event from which the last audit's reads came after the budget for catching up."""
     left_down: tuple[str, ...] = ()
-    """The nodes that this audit skipped, because the test had left them down."""
+    """The nodes that the last audit skipped, because the test had left them down."""
     deleted: tuple[str, ...] = ()
     """The keys that straybit has deleted to make room."""
     why_stopped: str = ""
@@ -293,23 +305,23 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     why_light: str = ""
     """Why only the steady writes went on, without the load."""
     is_queue: bool = False
-    """Whether its messages are gone once they are consumed."""
+    """Whether the store's messages are gone once they are consumed."""
     flipped: dict[str, tuple[str, ...]] = {}
     """For each node of a queue that has received a flip, the messages that it may have changed."""
     replicates_one_log: bool = False
-    """Whether its replicas must also agree on the writes that were never acknowledged."""
+    """Whether the replicas must also agree on the writes that were never acknowledged."""
     backup: BackupRecord | None = None
     """The backup of a `Disaster`, which excuses the writes that came after it."""
     is_application: bool = False
     """Whether the writes go through an application, which may use the other stores."""
     late: dict[str, str] = {}
-    """The keys that its workers have yet to finish, each with a clause on where it waits."""
+    """The keys that the application's workers have not finished, each with where it waits."""
     why_blind: str = ""
-    """Why the reads of the audit say nothing about the writes that they did not show."""
+    """Why a write's absence from the audit's reads does not show that it is lost."""
 
 
 class TransactionLayout(StoreLayout, kw_only=True, tag="transactions"):
-    """The same for the workload of transactions."""
+    """The layout of a store for the workload of transactions."""
 
     model: DataModel = DataModel.TRANSACTIONS
     isolation: Isolation
@@ -317,5 +329,5 @@ class TransactionLayout(StoreLayout, kw_only=True, tag="transactions"):
 
 
 def digest_of(value: bytes) -> str:
-    """Return what stands for a value in the log: the beginning of its SHA-256."""
+    """Return the digest that stands for a value in the log: the start of its SHA-256."""
     return hashlib.sha256(value).hexdigest()[:DIGEST_LENGTH]

@@ -1,4 +1,4 @@
-"""Operations in little memory, for the time in which nothing reads them."""
+"""Compress operations to save memory while nothing reads them."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ _DECODER = msgspec.msgpack.Decoder(list[Operation])
 
 
 def pack(operations: Sequence[Operation]) -> bytes:
-    """Return about a tenth of the memory that the operations take."""
+    """Compress operations to about a tenth of their size in memory."""
     return zlib.compress(msgspec.msgpack.encode(operations), level=1)
 
 
 def unpack(packed: bytes) -> list[Operation]:
-    """Return what `pack` was given."""
+    """Return the operations that `pack` has compressed."""
     return _DECODER.decode(zlib.decompress(packed))

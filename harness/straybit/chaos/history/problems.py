@@ -26,7 +26,7 @@ class ProblemKind(StrEnum):
     REPORTED = "reported"
     """A user's function has returned this line, and nothing else is known."""
     UNRECORDED = "unrecorded"
-    """It comes from a history of version 0.9 or earlier, which had no kinds."""
+    """The problem comes from a history of version 0.9 or earlier, which had no kinds."""
 
 
 class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -35,20 +35,23 @@ class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
     kind: ProblemKind
     sentence: str
     node: str = ""
-    """Where it has shown; empty if that is not known."""
+    """The node at which the problem showed; empty if that is not known."""
     store: str = ""
-    """The store of a workload that it is about."""
+    """The workload's store that the problem is about."""
     peers: tuple[str, ...] = ()
-    """Other nodes that it is about, such as one that `node` has marked as failed."""
+    """Other nodes that the problem is about, such as one that `node` marked as failed."""
     output: str = ""
-    """The part that a user's command or function has printed. Only this is searched for names."""
+    """The part of the sentence that a user's command or function printed.
+
+    Only this is searched for names.
+    """
 
     def __str__(self) -> str:
         return self.sentence
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """All nodes that it is known to be about."""
+        """All nodes that the problem is known to be about."""
         return (self.node, *self.peers) if self.node else self.peers
 
     @classmethod
@@ -69,7 +72,7 @@ class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def reported(lines: Iterable[object]) -> list[Problem]:
-    """Return the lines that a user's function has returned."""
+    """Return a problem for each line that a user's function returned."""
     return [Problem(ProblemKind.REPORTED, line, output=line) for line in map(str, lines)]
 
 
@@ -79,5 +82,5 @@ def sentences(problems: Iterable[Problem]) -> tuple[str, ...]:
 
 
 def short_name(node: str) -> str:
-    """Return `web` for its first replica, `web#1`, which has both names."""
+    """Return a node's name without `#1`: the first replica `web#1` is also called `web`."""
     return node.removesuffix("#1")

@@ -44,13 +44,16 @@ AUDIT_PROBE = "read"
 
 
 class FaultPeriod(msgspec.Struct, kw_only=True):
-    """One fault from its beginning to its end. `Fault` describes the members that it has, too."""
+    """The record of one fault, from its beginning to its end.
+
+    `Fault` describes the fields that both have.
+    """
 
     name: str
     kind: str = ""
     began: float
     applied: float = 0.0
-    """When it was in full effect."""
+    """When the fault was in full effect."""
     ended: float | None = None
     description: str = ""
     services: tuple[str, ...] = ()
@@ -59,20 +62,20 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     is_outage: bool = False
     only_delays: bool = False
     is_momentary: bool = False
-    """Whether a trial does not hold it during its block."""
+    """Whether the fault ends at once, instead of lasting for the trial's block."""
     is_slow_to_apply: bool = False
     is_race: bool = False
     due: float | None = None
-    """When it would have ended, had straybit not waited for evidence of it."""
+    """When the fault would have ended, had straybit not waited for evidence of it."""
     receipts: tuple[Receipt | str, ...] = ()
     why_missed: str = ""
-    """Why there is no receipt."""
+    """Why the fault has no receipt."""
     effect: str = ""
-    """What it has done to a disk."""
+    """What the fault did to a disk."""
     doubt: str = ""
     """Why the absence of harm would prove nothing."""
     diagnosis: Cause | None = None
-    """What it has shown to be wrong with the set-up, which would explain any harm."""
+    """A flaw in the set-up that the fault revealed, and that would explain any harm."""
     obstacle: Cause | None = None
     """What has kept a service from working again. Unlike the `diagnosis`, it explains no loss."""
 
@@ -90,11 +93,14 @@ class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
     at_s: float = 0.0
     for_s: float | None = None
     part: int = 0
-    """How many steps with `when_back` the plan has up to this one."""
+    """How many steps with `when_back` the plan has, up to and including this step."""
 
 
 class Halt(msgspec.Struct, frozen=True):
-    """Why maintenance went no further. The node that held it up had started at `since`."""
+    """The reason why a maintenance operation stopped early.
+
+    `since` is when the node that held it up had started.
+    """
 
     reason: str
     since: float
@@ -109,7 +115,10 @@ class CommandPeriod(msgspec.Struct, frozen=True):
 
 
 class ClientAnswer(msgspec.Struct, frozen=True):
-    """A judged answer. After the stage FAULT, clients only read back what they wrote."""
+    """An answer that a client got, with its verdict.
+
+    After the stage FAULT, clients only read back what they wrote.
+    """
 
     stage: TrialStage
     answer: Answer
@@ -125,7 +134,7 @@ class ProbeResult(msgspec.Struct, frozen=True):
     ended: float
     failures: tuple[Problem, ...] = ()
     dependent: str = ""
-    """See `HealthProbe`."""
+    """The probed service, if that service can only work while the stores do."""
 
     @property
     def problems(self) -> tuple[str, ...]:
@@ -141,17 +150,17 @@ class ProbeRound(msgspec.Struct, frozen=True):
 
     @property
     def began(self) -> float:
-        """When its first probe began."""
+        """When the round's first probe began."""
         return self.results[0].began
 
     @property
     def is_audit(self) -> bool:
-        """Whether it read the workload's data back."""
+        """Whether the round read the workload's data back."""
         return self.results[0].name == AUDIT_PROBE
 
     @property
     def failures(self) -> tuple[Problem, ...]:
-        """What any of its probes found."""
+        """The problems that the round's probes found."""
         return tuple(problem for result in self.results for problem in result.failures)
 
     @property
@@ -181,14 +190,17 @@ class Damage(msgspec.Struct, frozen=True, order=True):
         return description
 
     def as_problem(self) -> Problem:
-        """Return it as a probe reports it. The facts and their values are the user's."""
+        """Return this damage as a probe's problem. The facts and their values are the user's."""
         kind = ProblemKind.BEHIND if self.is_missing else ProblemKind.WRONG_STATE
         output = f"{self.fact} {self.value} {self.was}".rstrip()
         return Problem(kind, str(self), self.service, output=output)
 
 
 class SentOn(msgspec.Struct, frozen=True, kw_only=True):
-    """A wrong value in a later message. `receipt` is the number of the flip that made it."""
+    """A wrong value that a node passed on in a later message.
+
+    `receipt` is the number of the flip that made it.
+    """
 
     receipt: int
     sender: str
@@ -207,7 +219,7 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     step: Step = None
     wrong: tuple[Damage, ...] = ()
     missing: tuple[Damage, ...] = ()
-    """What services lack, but may still get back from their peers."""
+    """The values that services lack, but may still get back from their peers."""
     silent: tuple[str, ...] = ()
     """The services whose values are unknown, because they do not answer, fail or are behind."""
     lagging: tuple[str, ...] = ()
@@ -238,7 +250,7 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
         return sentences(self.failures)
 
     def why_unknown(self, service: str) -> str:
-        """Return a line about a service of `silent`."""
+        """Return a line that says why the state of a silent service is unknown."""
         if service in self.errors:
             return f"{service} cannot be checked: {self.errors[service]}"
         return f"{service} is behind" if service in self.lagging else f"{service} does not answer"
@@ -254,20 +266,26 @@ class RecoveryStart(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
-    """The worst that the machine's `Watch` has seen, and when the system lost time."""
+    """The worst load that the machine's `Watch` saw, and when the system lost time."""
 
     late_s: float = 0.0
     taken: float = 0.0
     excuse: str = ""
     overload: str = ""
     crowding: str = ""
-    """The load of other tests on their copies. It explains any delay: a run alone will tell."""
+    """The load from other tests on their copies.
+
+    It explains any delay, and only a run alone can tell more.
+    """
     losses: tuple[LostTime, ...] | None = None
-    """These may overlap. None if the times are unknown, as in histories up to version 0.7."""
+    """The periods in which the system lost time, which may overlap.
+
+    None if the times are unknown, as in histories up to version 0.7.
+    """
 
     @property
     def was_busy(self) -> bool:
-        """Whether there was any kind of load."""
+        """Whether the machine had any kind of load."""
         return bool(self.excuse or self.overload or self.crowding)
 
 
@@ -295,9 +313,12 @@ class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
     is_shared: bool = False
     """Whether other trials may run at the same time, so that a notice may be about theirs."""
     collapses_under_load: bool = False
-    """Whether a busy machine can break it for good. It then needs slower motion, not more time."""
+    """Whether a busy machine can break the system for good.
+
+    It then needs slower motion, not more time.
+    """
     stalls_change_state: bool = False
-    """Whether a stall alone can change its state, for example by an election."""
+    """Whether a stall alone can change the system's state, for example by an election."""
 
 
 class WriteTrace(msgspec.Struct, frozen=True, kw_only=True):
@@ -326,11 +347,14 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     is_repair: bool = False
     """Whether this is an `expect_recovery`, which has no faults of its own."""
     asserts_recovery: bool = True
-    """False in a test, where the time of the recovery is left to `expect_recovered`."""
+    """Whether the trial itself judges the time of the recovery.
+
+    It is False in a test, which leaves that to `expect_recovered`.
+    """
     available_within_s: float | None = None
-    """The limit of `expect_available`."""
+    """The time limit that the test gave to `expect_available`."""
     dependents_within_s: float | None = None
-    """How long the dependents then had to work, too, if the test has expected that."""
+    """The time within which the dependents had to work during the fault, if the test set one."""
 
     # The system before the faults
     start: float = 0.0
@@ -341,13 +365,13 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     servers: dict[str, str] = {}
     """The machine of each service."""
     application_replicas: tuple[str, ...] | None = None
-    """See `System`."""
+    """The replicas among an application's services, as in `System.application_replicas`."""
     dependents: tuple[str, ...] = ()
     """The services of the application that had to work again, once their stores did."""
     surveys: tuple[StoreSurvey, ...] = ()
-    """One for each store with a driver. In a storm, they are from before its first round."""
+    """The survey of each store with a driver. In a storm, they are from before its first round."""
     unsteady: tuple[str, ...] = ()
-    """What was already wrong."""
+    """The problems that the system already had before the trial."""
     earlier_damage: tuple[DamagedAnswer, ...] = ()
     tainted_baseline: str = ""
     """The damage from an earlier test or run that has become part of the baseline."""
@@ -360,7 +384,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     disrupted_at: float | None = None
     """When the first disruptive fault of the test began, which may be before this trial."""
     rotten_digests: tuple[str, ...] = ()
-    """What bit rot has made of S3 objects."""
+    """The digests of the S3 objects that bit rot has changed."""
     changes_uploads: bool = False
     """Whether a faulty balancer changes S3 uploads, each of which needs a verdict."""
     left_out: tuple[str, ...] = ()
@@ -376,41 +400,47 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     # What was seen
     reads: dict[int, float | None] = {}
-    """When each receiver says that it read its message, by receipt; None if it says it did not."""
+    """When each receiver says that it read its message, by receipt.
+
+    The time is None if the receiver says that it did not.
+    """
     log: list[Operation] = []
     """Every request that straybit's clients have sent, in the order of their beginnings."""
     answers: list[ClientAnswer] = []
-    """What a user's own traffic has reported. It tells only its verdicts, and not its requests."""
+    """The answers that a user's own traffic reported: only verdicts, and no requests."""
     workloads: list[StoreLayout | TransactionLayout] = []
     """Where each workload has written, in the order in which they were opened."""
     promise_gaps: dict[str, str] = {}
-    """What the test has expected of a store that could not be checked for it, and the reason."""
+    """The test's expectations of a store that could not be checked, each with the reason."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
     own_data: tuple[OwnDataCheck, ...] = ()
-    """One for each store with `check_own_data`, and those of the services in `own_data`."""
+    """The checks of the user's data: one per store with `check_own_data`, and for `own_data`."""
     backup: BackupRecord | None = None
-    """That of a `Disaster`. The layout of each workload has one with its own lags and keys."""
+    """The backup of a `Disaster`.
+
+    Each workload's layout has its own record, with its lags and keys.
+    """
     rot: list[RotHistory] = []
     full_copies: list[FullCopy] = []
     """The nodes that `outrun_log` has left behind."""
     why_not_outrun: str = ""
-    """Why it gave up, with advice in further lines."""
+    """Why `outrun_log` gave up, with advice in further lines."""
     probes: list[ProbeRound] = []
     states: list[StateReading] = []
     sent_on: tuple[SentOn, ...] = ()
     notices: list[Notice] = []
     other_messages: dict[str, bool] = {}
-    """The noticed messages that other trials changed, and whether that was during this one."""
+    """For each noticed message that another trial changed, whether that was during this trial."""
     exits: tuple[Exit, ...] = ()
     dead: tuple[str, ...] = ()
     """The nodes that had exited by the end of the recovery, and that were not coming back."""
     without_topic: tuple[str, ...] = ()
     """The brokers that had come back without the workload's topic, which ended the recovery."""
     hindrances: tuple[Hindrance, ...] = ()
-    """What was seen of the nodes that still failed when the wait for the recovery ended."""
+    """What may have held up the nodes that still failed at the end of the recovery."""
     last_output: str = ""
-    """The end of the log of such a node, or of one that did not work after maintenance."""
+    """The end of the log of a node that died, or that did not work after maintenance."""
     away: tuple[str, ...] = ()
     """A line for each service that the test left paused, stopped or killed."""
     load: MachineLoad = MachineLoad()
@@ -432,16 +462,16 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def periods(self) -> list[FaultPeriod]:
-        """All faults."""
+        """All faults: those of the trial, and those that the test applied by other means."""
         return [*self.faults, *self.side_faults]
 
     def layouts_of(self, model: DataModel) -> list[StoreLayout]:
-        """Return the stores on which one workload ran."""
+        """Return the layouts of the stores on which one workload ran."""
         return [layout for layout in self.workloads if layout.model is model]
 
     @property
     def usual_layouts(self) -> list[StoreLayout]:
-        """The stores of the workloads that every trial has."""
+        """The layouts of the workloads that every trial runs."""
         return [layout for layout in self.workloads if layout.model.is_usual]
 
     @property

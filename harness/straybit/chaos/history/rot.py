@@ -9,11 +9,14 @@ import msgspec
 from straybit_faults.disk.protocol import FileStatus
 
 MAX_EXITS = 3
-"""A node that has exited this often is down, although its restart policy keeps trying."""
+"""The number of exits after which a node counts as down, despite its restart policy."""
 
 
 class RotChange(msgspec.Struct, frozen=True):
-    """Up to 16 bytes at an offset, in hexadecimal. `after` is empty where a file was cut."""
+    """A change of up to 16 bytes at an offset of a file, in hexadecimal.
+
+    `after` is empty where a file was cut.
+    """
 
     offset: int
     before: str
@@ -47,7 +50,7 @@ class ReadResult(StrEnum):
 
 
 class RotRead(msgspec.Struct, frozen=True):
-    """A read through `node`."""
+    """The result of one read through `node` after bit rot."""
 
     node: str
     result: ReadResult
@@ -55,7 +58,7 @@ class RotRead(msgspec.Struct, frozen=True):
 
     @property
     def has_failed(self) -> bool:
-        """Whether it has returned nothing that a client could use."""
+        """Whether the read returned nothing that a client could use."""
         return self.result in (ReadResult.FAILED, ReadResult.REJECTED, ReadResult.UNANSWERED)
 
     def __str__(self) -> str:
@@ -64,7 +67,7 @@ class RotRead(msgspec.Struct, frozen=True):
 
 
 class RotRound(msgspec.Struct, frozen=True, kw_only=True):
-    """The health probes, then the status of the file, and then a read through every node."""
+    """One round of checks after bit rot: health probes, the file's status, and reads."""
 
     began: float
     ended: float
@@ -80,7 +83,7 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def shortcomings(self) -> tuple[str, ...]:
-        """Why the system had not recovered: its problems, and data that it may still get."""
+        """Why the system had not recovered: its problems, and data that is still missing."""
         return (*self.problems, *map(str, self.reads_with(ReadResult.MISSING)))
 
     @property
@@ -98,11 +101,11 @@ class RotHistory(msgspec.Struct, kw_only=True):
     """The name under which the node's notices appear."""
     is_control: bool = False
     checks: tuple[str, ...] = ()
-    """The checks whose notices may be about damage. A restart causes many other complaints."""
+    """The checks whose notices may report damage. A restart causes many other complaints."""
     about: str = ""
-    """What such a notice must name, if notices name anything."""
+    """The name that a notice of damage must contain, if notices name anything."""
     rotten_text: str = ""
-    """What the damage has made of a value that the state shows."""
+    """The damaged form of a value that the state shows."""
     other_paths: tuple[str, ...] = ()
     """The node's other files with the same data."""
     why_unchecked: str = ""
@@ -112,7 +115,7 @@ class RotHistory(msgspec.Struct, kw_only=True):
 
     rounds: list[RotRound] = []
     copies: dict[str, str] = {}
-    """A file of each other node that has got the damaged bytes."""
+    """One file from each other node that has received the damaged bytes."""
     reads_without_node: tuple[RotRead, ...] | None = None
     """The reads through other nodes while the damaged one was stopped, if that was tried."""
 

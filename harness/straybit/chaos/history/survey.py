@@ -7,7 +7,7 @@ from enum import StrEnum
 import msgspec
 
 SINGLE_COPY = "is on only one node"
-"""A flaw of a dataset, in the same form as its `volatility`."""
+"""The flaw of a dataset that has a single copy, in the same form as `volatility`."""
 
 
 class NodeRole(StrEnum):
@@ -19,65 +19,74 @@ class NodeRole(StrEnum):
 
 
 class Dataset(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One of the user's tables, topics or the like, as `kind` says. It has no contents."""
+    """A description of one of the user's tables, topics or the like, without its contents."""
 
     kind: str
     name: str
     volatility: str = ""
-    """Why a restart or a crash empties it, as in `is unlogged`."""
+    """Why a restart or a crash empties the dataset, as in `is unlogged`."""
     copies: int | None = None
-    """How many nodes keep it, in a store where each dataset chooses that."""
+    """How many nodes keep the dataset, in a store where each dataset chooses that."""
     settings: dict[str, str] = {}
-    """Its own settings for durability."""
+    """The dataset's own settings for durability."""
     path: tuple[str, ...] = ()
     """The parts of a `name` that has several, such as a database and a table."""
     fragility: str = ""
-    """Why a crash can damage it, in the same form as `volatility`."""
+    """Why a crash can damage the dataset, in the same form as `volatility`."""
 
     def __str__(self) -> str:
         return f"the {self.kind} {self.name}"
 
 
 class NodeSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The answers of one node. The `settings` are those in force for straybit's data."""
+    """What one node of a store reported about itself.
+
+    The `settings` are those in force for straybit's data.
+    """
 
     version: str = ""
     role: NodeRole = NodeRole.UNKNOWN
     follows: str = ""
-    """A node of the store, or else the host that it names."""
+    """The node that this one replicates from, or the host it names if that is no known node."""
     settings: dict[str, str] = {}
     is_sharded: bool | None = None
-    """Whether it may rightly show only some of straybit's writes."""
+    """Whether the node may rightly hold only some of straybit's writes."""
     filters: tuple[str, ...] = ()
-    """The settings with which it leaves data out of the replication."""
+    """The settings with which the node leaves data out of the replication."""
     unseen: dict[str, str] = {}
-    """The error for each member that it has not told, or only in part."""
+    """The error for each field that the node did not report, or only in part."""
 
 
 class StoreSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The answers of all `nodes`. `described` has the description's settings for durability."""
+    """What all nodes of a store reported about themselves.
+
+    `described` has the description's settings for durability.
+    """
 
     name: str
     nodes: dict[str, NodeSurvey]
     described: dict[str, str] = {}
     origins: dict[str, str] = {}
-    """For each of those that was `auto`, the user's dataset that it follows, if there is one."""
+    """For each setting that was `auto`, the user's dataset that it follows, if any."""
     only_leaders_write: bool = False
     """Whether each shard has one writer, so that a node which acknowledges a write leads it."""
     checks_own_data: bool = False
     can_read_own_data: bool = True
-    """False for a driver of another package that reads only straybit's data."""
+    """Whether the driver can read the user's data.
+
+    A driver from another package may read only straybit's data.
+    """
     datasets: tuple[Dataset, ...] = ()
     """The user's data, weakest first."""
     has_more_datasets: bool = False
     exempt_count: int = 0
-    """How many others the description exempts."""
+    """How many further datasets the description exempts."""
     new_dataset: Dataset | None = None
-    """If there are none, what an application gets that chooses no settings. It has no name."""
+    """In a store without datasets, the nameless one that default settings would create."""
     why_no_datasets: str = ""
-    """The error that has kept some of them from being listed."""
+    """The error that kept some datasets from being listed."""
 
     @property
     def is_unsharded(self) -> bool:
-        """Whether every node is known to owe every write."""
+        """Whether every node is known to be responsible for every write."""
         return all(node.is_sharded is False for node in self.nodes.values())

@@ -11,22 +11,22 @@ def name_change(owner: str, place: str) -> str:
 
 
 class ColumnLoss(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A column of whose `total` values `count` are nowhere any more."""
+    """A column that lost `count` of its `total` values in an update."""
 
     table: str
     column: str
     count: int
     total: int
     is_whole: bool = False
-    """Whether those are all its values, or all with some keys in its JSON."""
+    """Whether the column lost all its values, or all those with certain JSON keys."""
     is_cut: bool = False
-    """Whether a limit of length has cut them short."""
+    """Whether a length limit has truncated the values."""
     is_replaced: bool = False
-    """Whether it has at least as many values as before."""
+    """Whether the column has at least as many values as before."""
     is_dropped: bool = False
-    """Whether its table no longer has such a column, or is gone."""
+    """Whether the column or its table is gone."""
     is_of_table: bool = False
-    """Whether its table has lost all its values."""
+    """Whether the column's table has lost all its values."""
 
     @property
     def place(self) -> str:
@@ -35,7 +35,7 @@ class ColumnLoss(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class HiddenValues(msgspec.Struct, frozen=True):
-    """A page that no longer shows `count` of the `total` values which it showed, and are kept."""
+    """A page that no longer shows `count` of its `total` values, though they are stored."""
 
     service: str
     page: str
@@ -44,7 +44,7 @@ class HiddenValues(msgspec.Struct, frozen=True):
 
 
 class DatabaseValues(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The values that one database had before an update."""
+    """What an update did to the values that one database had."""
 
     name: str
     compared: int = 0
@@ -55,16 +55,19 @@ class DatabaseValues(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     restless: tuple[str, ...] = ()
     """The columns that lack values, but also lose as many without an update."""
     is_emptied: bool = False
-    """Whether it has lost nearly all its values, and most of its rows."""
+    """Whether the database has lost nearly all its values, and most of its rows."""
     twin: str = ""
     """A new database with the same tables, if that matters."""
     is_abandoned: bool = False
-    """Whether the application has left it for the `twin`. The losses are then those of the twin."""
+    """Whether the application has left this database for the `twin`.
+
+    The losses are then those of the twin.
+    """
     shown: int = 0
-    """How many of its values the application's pages showed."""
+    """How many of the database's values the application's pages showed."""
     hidden: tuple[HiddenValues, ...] = ()
 
     @property
     def lost(self) -> int:
-        """How many values are nowhere."""
+        """How many values can no longer be found anywhere."""
         return sum(loss.count for loss in self.losses)

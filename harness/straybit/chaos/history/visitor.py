@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 APPLICATION = "the application"
-"""The dependent that the visitor asks."""
+"""The name of the dependent that the visitor probes: the whole application."""
 VISITOR = "visitor"
-"""Stands for a service in some commands, unless the application has one of that name."""
+"""The name that means the visitor in commands, unless a service has that name."""
 _NAME = re.compile(rf"{VISITOR}(?:/(?P<subject>[\w.-]+))?")
 
 
@@ -17,6 +17,6 @@ def names_visitor(name: str) -> bool:
 
 
 def name_store(node: str) -> str:
-    """Return what results call the data that one of these names writes."""
+    """Return the name under which results show the data that a visitor writes."""
     subject = node.partition("/")[2]
     return f"{APPLICATION} ({subject})" if subject else APPLICATION
