@@ -17,6 +17,7 @@ from straybit.apps.scan.report.legend import RESULT_LEGEND
 from straybit.chaos.checkers.table import CHECKERS
 from straybit.cli import COMMANDS
 from straybit.outcome import DANGEROUS, TABLE
+from straybit.pytest_plugin.options import FLAGS, OPTIONS
 
 DOCS = Path(__file__).parent
 INTERNAL_FIXTURES = {"straybit_links", "straybit_systems"}
@@ -55,7 +56,8 @@ def options(known: Iterable[tuple[str, str, str]]) -> str:
 
 def fixtures() -> str:
     """Fixtures that a user overrides or requests, with the first paragraph of their docstrings."""
-    source = ast.parse(Path(pytest_plugin.__file__).read_text())
+    modules = (pytest_plugin.fixtures, pytest_plugin.cluster_fixture)
+    source = ast.parse("".join(Path(module.__file__).read_text() for module in modules))
     rows = []
     for node in source.body:
         if not isinstance(node, ast.FunctionDef) or node.name in INTERNAL_FIXTURES:
@@ -96,9 +98,7 @@ def checkers() -> str:
 
 
 TABLES: dict[str, Callable[[], str]] = {
-    "options": lambda: options(
-        [*((name, "", text) for name, text in pytest_plugin.FLAGS), *pytest_plugin.OPTIONS]
-    ),
+    "options": lambda: options([*((name, "", text) for name, text in FLAGS), *OPTIONS]),
     "check-options": lambda: options(CHECK_OPTIONS),
     "commands": commands,
     "api": runpy.run_path(str(DOCS / "api_reference.py"))["reference"],

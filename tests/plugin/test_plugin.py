@@ -266,7 +266,7 @@ def test_a_failure_is_reported_in_a_few_lines(failures):
     and has a replay command only if it can run.
     """
     text = failures.stdout.str()
-    assert "pytest_plugin/__init__.py" not in text
+    assert "pytest_plugin/cluster_fixture.py" not in text
     assert "trial.py:" not in text
     told = re.split(r"\n_{5,} ", re.split("=+ straybit =", text)[0])[1:]
     parts = {re.search(r"test_\w+", part)[0]: part.splitlines()[1:] for part in told}
@@ -457,7 +457,7 @@ def test_an_invalid_setting_is_one_clear_line(run, option, says):
     result = run(DETECTED, f"--straybit-{option}")
     result.assert_outcomes(errors=1)
     result.stdout.fnmatch_lines([says])
-    result.stdout.no_fnmatch_line("*pytest_plugin/__init__.py:*")
+    result.stdout.no_fnmatch_line("*pytest_plugin/*.py:*")
     result.stdout.no_fnmatch_line("*Traceback*")
     result.stdout.fnmatch_lines([f"pytest *::test_detected *--straybit-{option}*"])
 

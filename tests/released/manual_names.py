@@ -20,6 +20,7 @@ import straybit
 from straybit import pytest_plugin
 from straybit.apps.scan.pytest.options import CHECK_OPTIONS
 from straybit.cli import cli
+from straybit.pytest_plugin.options import FLAGS, OPTIONS
 from straybit.pytest_plugin.with_writes import MARKER
 from straybit.stores.catalog import driver_for, known_kinds
 from straybit.stores.settings import StoreSettings
@@ -117,7 +118,7 @@ def _members(owner: type) -> set[str]:
 @cache
 def _other_names() -> set[str]:
     """Return every name that users type, apart from those of Python."""
-    options = (*pytest_plugin.FLAGS, *pytest_plugin.OPTIONS, *CHECK_OPTIONS)
+    options = (*FLAGS, *OPTIONS, *CHECK_OPTIONS)
     names = {f"pytest --straybit-{name}" for name, *_ in options}
     names.add(f"marker {MARKER}")
     for name, value in vars(pytest_plugin).items():
