@@ -8,7 +8,7 @@ version = release = version_of("straybit")
 
 extensions = ["myst_parser", "sphinx_click"]
 exclude_patterns = ["_build"]
-myst_heading_anchors = 3
+myst_heading_anchors = 4
 default_role = "code"  # docstrings are Markdown-like: `name` is code
 
 html_theme = "furo"

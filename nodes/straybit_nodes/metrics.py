@@ -28,7 +28,7 @@ _COUNTERS = {
 }
 """The description and labels of each metric.
 
-All are counters; `docs/contributing/nodes.md` explains them.
+All are counters; `nodes/README.md` explains them.
 """
 
 

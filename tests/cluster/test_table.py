@@ -1,7 +1,7 @@
 """The table of June 2008: (client) x (where a bit changes) x (defences on or off),
 each cell with its outcome.
 
-By the S3 API of 2026 and by what botocore sends and checks (docs/contributing/nodes.md):
+By the S3 API of 2026 and by what botocore sends and checks (nodes/README.md):
 a write is refused where its client sent a digest and the node looks at it;
 a read is caught where the node kept a checksum, and the client asks for it;
 what rots on a disk is caught by the node that reads it. Everything else is silent.

@@ -1,6 +1,7 @@
 """The Markdown pages of the tree: their links, headings and code."""
 
 import re
+from functools import cache
 from itertools import pairwise
 from pathlib import Path
 
@@ -8,7 +9,11 @@ from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
 ROOT = Path(__file__).parents[2]
-PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
+MANUAL = sorted((ROOT / "docs").rglob("*.md"))
+FOR_CONTRIBUTORS = ("harness/*.md", "nodes/*.md", "benchmarks/README.md")
+PAGES = sorted(
+    [*MANUAL, *(page for pattern in ("*.md", *FOR_CONTRIBUTORS) for page in ROOT.glob(pattern))]
+)
 
 
 def tokens(page: Path) -> list[Token]:
@@ -24,6 +29,7 @@ def links(page: Path) -> list[str]:
     ]
 
 
+@cache
 def anchors(page: Path) -> set[str]:
     """The names by which links reach headings, as code hosts and the site make them."""
     found = tokens(page)

@@ -6,7 +6,7 @@ from importlib.metadata import entry_points
 
 import msgspec
 import pytest
-from pages import PAGES, ROOT, links
+from pages import MANUAL, PAGES, ROOT, links
 
 from straybit.apps.disrupt.faults import CallFault
 from straybit.apps.disrupt.results import OrderVerdict
@@ -64,7 +64,7 @@ def test_the_table_of_words_has_every_verdict():
 
 def test_every_checker_is_listed_in_its_order():
     """The first one with a finding decides, so the order matters to a reader."""
-    section = (DOCS / "contributing/tour.md").read_text().partition("\n## The checkers\n")[2]
+    section = (DOCS / "reference/verdicts.md").read_text().partition("\n## The checkers\n")[2]
     listed = re.findall(r"^\| `([\w-]+)` \|", section.partition("\n## ")[0], re.MULTILINE)
     assert listed == ["validity", *CHECKERS]
 
@@ -99,7 +99,7 @@ def test_every_fault_is_listed_with_its_attributes():
 def test_the_first_page_leads_to_every_other():
     """docs/README.md, the only table of contents, links to every other page."""
     found = {(DOCS / link.partition("#")[0]).resolve() for link in links(DOCS / "README.md")}
-    assert {page for page in PAGES if DOCS in page.parents} - found == {DOCS / "README.md"}
+    assert set(MANUAL) - found == {DOCS / "README.md"}
 
 
 def test_the_site_has_the_order_of_the_contents():

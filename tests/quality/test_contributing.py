@@ -14,7 +14,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("faults", "nodes", "harness")
-RECIPES = (ROOT / "docs" / "contributing" / "recipes.md").read_text()
+RECIPES = (ROOT / "harness" / "RECIPES.md").read_text()
 EXAMPLES = dict(re.findall(r"```python\n# (\S+)\n(.*?)```", RECIPES, re.DOTALL))
 """The files that the page of recipes shows, by their paths."""
 

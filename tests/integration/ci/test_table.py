@@ -68,7 +68,7 @@ def test_each_measurement_has_a_documented_command(name):
     commands = subprocess.check_output(["make", "--dry-run", name], cwd=ROOT, text=True)
 
     assert f" --stage {name} " in commands
-    assert f"make {name}`" in (ROOT / "docs/results/measurements.md").read_text()
+    assert f"make {name}`" in (ROOT / "benchmarks/README.md").read_text()
     assert name not in STAGES.by_name
 
 

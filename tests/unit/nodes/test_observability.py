@@ -8,7 +8,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from straybit_nodes.metrics import Metrics
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "contributing" / "nodes.md").read_text()
+PAGE = (ROOT / "nodes" / "README.md").read_text()
 METRICS, _, EVENTS = PAGE.partition("## Metrics")[2].partition("## Logs")
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from straybit_nodes.gossip.layout import BODIES, HEADER
 
-PAGE = Path(__file__).parents[4] / "docs" / "contributing" / "nodes.md"
+PAGE = Path(__file__).parents[4] / "nodes" / "README.md"
 
 
 def row(part, table):
