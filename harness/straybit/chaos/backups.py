@@ -100,5 +100,8 @@ class Backups:
     """The backups of a target. This default has none, and refuses every drill."""
 
     def drill(self, name: str, fault: str, *, keeps_old: bool, fills_disk: bool) -> Drill:
-        """Return the drill of a name in `backups`. It changes nothing yet. Raises FlipIdError."""
+        """Return the drill for one entry of `backups`.
+
+        It changes nothing yet. Raises FlipIdError.
+        """
         raise UnsupportedError(f"{fault} needs a compose file with `backups` in x-straybit")

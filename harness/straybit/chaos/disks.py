@@ -149,7 +149,7 @@ class NodeDisks(ABC):
 
 
 class Disks:
-    """Disks that are out of reach. A target overrides what it can do."""
+    """The disks of a target, which by default cannot be damaged."""
 
     are_real = False
     """Whether the disks are real file systems, and not simulated inside the nodes."""

@@ -70,7 +70,10 @@ class Site:
     """Returns the services that a description covers, without helper services."""
     clock: WorkloadClock = LIVE
     system: InstrumentedSystem | None = None
-    """What trials drive and observe. Without it, faults work, but nothing judges them."""
+    """The system that trials drive and observe.
+
+    Without it, faults work, but nothing judges them.
+    """
     disks: Disks = field(default_factory=Disks)
     maintenance: Maintenance = field(default_factory=Maintenance)
     backups: Backups = field(default_factory=Backups)

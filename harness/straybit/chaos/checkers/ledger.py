@@ -26,7 +26,10 @@ from straybit.chaos.workload.values import value_of
 MIN_EXPIRY_STEPS = 3
 """How many reads of one node must each lack further writes before that looks like expiry."""
 MIN_EXPIRED_WRITES = 3
-"""Fewer lost writes show no order: they may be the oldest by chance."""
+"""How many writes must be lost before their order can suggest expiry.
+
+Fewer may be the oldest by chance.
+"""
 
 
 class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
@@ -37,17 +40,20 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     intact: tuple[Operation, ...] = ()
     lost: tuple[Operation, ...] = ()
     changed: tuple[Operation, ...] = ()
-    """This includes failed writes, which may be missing, but must not have another value."""
+    """The writes that were read with another value.
+
+    This includes failed writes, which may be missing, but must not have another value.
+    """
     late: tuple[Operation, ...] = ()
-    """Those that an application has yet to finish."""
+    """The writes that an application's workers have yet to finish."""
     lost_on: tuple[str, ...] = ()
     """The replicas that lack a write."""
     changed_on: tuple[str, ...] = ()
-    """The nodes that returned a changed one."""
+    """The nodes that returned a changed value."""
     split: tuple[Operation, ...] = ()
     """The unacknowledged writes that only some replicas of one log have."""
     split_on: tuple[str, ...] = ()
-    """The replicas that lack one of those."""
+    """The replicas that lack one of the `split` writes."""
     unverified: tuple[Operation, ...] = ()
     """The writes that no node has shown, and that may be behind a read that failed."""
     out_of_reach: int = 0
@@ -91,7 +97,10 @@ def store_logs(history: TrialHistory) -> list[StoreLog]:
 
 @dataclass(frozen=True, eq=False)
 class FinishedLog:
-    """The parts of a history that nothing changes any more. Only the same objects are equal."""
+    """A cache key for the log of a finished history.
+
+    Two keys are equal only if they hold the very same objects.
+    """
 
     ended: float
     log: list[Operation]
@@ -177,7 +186,10 @@ def _compare(store: StoreLog) -> LedgerFindings:
 
 
 def _has_lost_oldest(store: StoreLog, gone: Collection[str]) -> bool:
-    """A crash may also lose the oldest writes, but all at once, and all up to the fault."""
+    """Return whether the writes vanished oldest first, as if they had expired.
+
+    A crash may also lose the oldest writes, but all at once, and all up to the fault.
+    """
     layout = store.layout
     if len(gone) < MIN_EXPIRED_WRITES or layout.keeps_data_s is not None or layout.is_application:
         return False
@@ -199,7 +211,7 @@ def stale_reads(store: StoreLog) -> list[Reading]:
 
 
 def telling_reads(store: StoreLog, since: float, until: float) -> list[Reading]:
-    """Return the successful reads of replicas in a period that had to show a write from it."""
+    """Return the successful replica reads in a period that had to show one of its writes."""
     ends = (write.ended for write in store.writes if write.is_ok and write.began >= since)
     first_end = min(ends, default=until)
     reads = [read for read in store.reads if read.node in store.layout.replicas and not read.error]
@@ -258,7 +270,7 @@ def shards_of(store: StoreLayout) -> list[str]:
 
 
 def describe_origin(writes: Iterable[Operation], since: float, event: str = "the fault") -> str:
-    """Say through which nodes some writes went, and when."""
+    """Describe through which nodes these writes went, and when."""
     in_order = sorted(writes, key=lambda write: write.ended)
     nodes = ", ".join(sorted({write.node for write in in_order}))
     when = describe_moments(in_order, since)
@@ -267,7 +279,7 @@ def describe_origin(writes: Iterable[Operation], since: float, event: str = "the
 
 
 def describe_moments(writes: Sequence[Operation], since: float) -> str:
-    """Say when some writes ended, as in `from 2 s before to 1 s after`."""
+    """Describe when these writes ended, as in `from 2 s before to 1 s after`."""
     first = _describe_moment(min(write.ended for write in writes) - since)
     last = _describe_moment(max(write.ended for write in writes) - since)
     return first if first == last else f"from {first.removesuffix(' after')} to {last}"

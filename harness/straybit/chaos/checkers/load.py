@@ -18,11 +18,11 @@ from straybit.target import QUIET_S
 MAX_SLOWDOWN = 1 / (1 - MAX_LOST_SHARE)
 """The largest factor by which a busy machine is assumed to slow a system down."""
 TOLERANCE_S = 1e-6
-"""Times that differ by less are equal. A pause may end a little early."""
+"""The difference below which two times count as equal. A pause may end a little early."""
 
 
 class Slowdown(msgspec.Struct, frozen=True):
-    """What the machine did to one period: its longest stall, and a factor for the rest."""
+    """The effect of load on one period: its longest stall, and a factor for the rest."""
 
     factor: float = 1.0
     stall_s: float = 0.0
@@ -46,7 +46,7 @@ def measure_slowdown(load: MachineLoad, seconds: float, *, since: float) -> Slow
 
 
 def _worst_slowdown(load: MachineLoad) -> Slowdown:
-    """Without the times of the load, its worst sample may have lasted all the time."""
+    """Return the slowdown if the worst sample of the load had lasted all the time."""
     share = OVERLOAD_SHARE if load.overload else 0.0
     if not load.excuse:
         return Slowdown(1 / (1 - share))
@@ -80,7 +80,10 @@ def _total_s(losses: list[LostTime]) -> float:
 
 
 def load_for_waits(history: TrialHistory) -> MachineLoad:
-    """Return the load that extends a wait. More time is no help if load breaks the system."""
+    """Return the machine load by which waits are extended.
+
+    There is none for a system that collapses under load, since more time would not help.
+    """
     return MachineLoad() if history.traits.collapses_under_load else history.load
 
 
@@ -106,7 +109,7 @@ def excusable_slowdown(history: TrialHistory, seconds: float, *, since: float) -
 
 
 def net_time_s(history: TrialHistory, seconds: float, *, since: float) -> float:
-    """Return the least that something which took `seconds` would take on an idle machine."""
+    """Return the shortest time that a period of `seconds` might take on an idle machine."""
     return excusable_slowdown(history, seconds, since=since).net_s(seconds)
 
 

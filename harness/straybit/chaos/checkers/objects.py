@@ -98,7 +98,7 @@ class ObjectFindings:
         return answers
 
     def lagging(self, stage: TrialStage) -> set[str]:
-        """Return the paths that were outdated when they were read back, if that is all the harm."""
+        """Return the paths that were outdated when read back, unless there is other harm, too."""
         wrong = [judged for judged in self._judged if judged.answer.wrong]
         if all(judged.lags and judged.operation.stage is stage for judged in wrong):
             return {judged.operation.path for judged in wrong}
@@ -173,7 +173,10 @@ def _with_objects(log: Iterable[Operation]) -> list[tuple[Operation, _Object]]:
 
 
 def _as_answer(operation: Operation, *, is_other_store: bool) -> Answer:
-    """Return an answer without a verdict. An unexplained error of the server counts as noticed."""
+    """Convert an S3 operation into an answer without a verdict.
+
+    An unexplained error of the server counts as noticed.
+    """
     http = operation.http
     reply = Reply(operation.is_ok, http.status, http.code, noticed_by=http.noticed_by)
     if operation.origin is Origin.TEST:
@@ -202,7 +205,7 @@ def _worst_of(reads: Sequence[_Judged]) -> _Judged:
 
 
 def _without_overtaken(readings: Sequence[_Judged]) -> list[_Judged]:
-    """Drop each reading back that lagged, if a later one of the same stage was answered."""
+    """Drop each lagging read-back that a later one in the same stage has superseded."""
     kept = []
     answered = set()
     for judged in reversed(readings):

@@ -40,9 +40,10 @@ class Outage(msgspec.Struct, frozen=True):
 
 
 def longest_outage_s(history: TrialHistory) -> float | None:
-    """Return its length; None without a workload, or if a pause may hide a longer one.
+    """Return the length of the longest outage of writes.
 
-    With bit rot, the workload pauses until the node works again or straybit gives up on it.
+    Return None without a workload, or if a pause of the workload may hide a longer outage. With bit
+    rot, the workload pauses until the node works again or straybit gives up on it.
     """
     if history.rot:
         return None
@@ -67,7 +68,10 @@ def find_outages(history: TrialHistory) -> list[Outage]:
 
 
 def _find_lost(history: TrialHistory, store: StoreLog) -> set[str]:
-    """A write that only a follower lacks has not failed. The last writer is no follower."""
+    """Return the keys of the lost writes, which do not count as successes.
+
+    A write that only a follower lacks has not failed. The last writer is not a follower.
+    """
     layout = store.layout
     writers = [write.node for write in store.writes if write.is_ok and write.node in layout.writers]
     last_writer = writers[-1] if writers else ""
@@ -126,7 +130,7 @@ def _find_gaps(
 def _find_own_time(
     history: TrialHistory, began: float, ended: float, resumers: set[str]
 ) -> list[tuple[float, float]]:
-    """Return when straybit's work prolonged a gap, which one of the `resumers` has ended.
+    """Return the spans of a gap in the writes during which straybit itself kept nodes down.
 
     If another node has taken over, it may have needed all that time.
     """

@@ -30,15 +30,19 @@ from straybit.chaos.history.survey import Dataset
 from straybit.chaos.history.values import name_change
 
 MIN_DIVERGENCE_S = 2.0
-"""Copies that differ for a shorter time may only lag."""
+"""How long copies must differ to count as diverged, and not merely lagging."""
 MIN_RESTING_ITEMS = 20
-"""Fewer than these may differ after a good restore, if somebody else keeps changing a dataset."""
+"""How many items must differ after a restore before concurrent changes are no excuse."""
 CRASHES = frozenset({"Kill", "PowerLoss", "Reboot"})
 
 
 @dataclass(frozen=True)
 class DatasetHarm:
-    """`predicate` follows the name of the dataset. With an `excuse`, it is not proven."""
+    """Harm to one of the user's datasets.
+
+    In its sentence, `predicate` follows the dataset's name. With an `excuse`, the harm is not
+    proven.
+    """
 
     store: str
     dataset: Dataset
@@ -49,13 +53,16 @@ class DatasetHarm:
     """Whether a later read may have another result."""
     wipe: Wipe | None = None
     place: Place | None = None
-    """Where it was, if that does not survive."""
+    """The place that held the dataset, if that place does not survive."""
     is_unexplained: bool = False
-    """Whether it only lacks an explanation. With an `excuse`, the test then has no verdict."""
+    """Whether the only evidence of harm is that nothing explains the loss.
+
+    With an `excuse`, the test then has no verdict.
+    """
     names: tuple[str, ...] = ()
-    """Those with which `accept_gaps` accepts it, if an update has done it."""
+    """The names by which `accept_gaps` accepts this harm, if an update has done it."""
     exemption: str = ""
-    """What `exempt` needs for it, if that is not its name."""
+    """The entry of `exempt` that covers the dataset, if that is not its name."""
 
     def __str__(self) -> str:
         return f"your {self.dataset.kind} {self.dataset.name} {self.predicate}"
@@ -80,13 +87,19 @@ def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[Datas
 
 
 def was_restored(check: OwnDataCheck, history: TrialHistory) -> bool:
-    """Return whether its data was lost in a disaster. In 0.9, only the layouts said so."""
+    """Return whether the checked data was lost in a disaster, and restored.
+
+    In 0.9, only the layouts said so.
+    """
     stores = history.workloads
     return check.is_restored or any(one.backup and one.name == check.store for one in stores)
 
 
 def was_left_behind(check: OwnDataCheck, history: TrialHistory) -> bool:
-    """Return whether its store has started without its data. The application then sets it up."""
+    """Return whether the checked store has started without its data.
+
+    The application then sets it up.
+    """
     emptied = {service for period in history.periods for service in period.emptied_services}
     layouts = (one for one in history.workloads if one.name == check.store)
     return any(service_of_node(node) in emptied for one in layouts for node in nodes_of(one))
@@ -123,7 +136,7 @@ def _harm_of_update(loss: UpdateLoss, check: OwnDataCheck) -> DatasetHarm:
 def _judge_migrated_files(
     change: FolderChange, check: OwnDataCheck, history: TrialHistory
 ) -> Iterator[DatasetHarm]:
-    """The user can accept what an update does to the files in a volume."""
+    """Yield the harm that an update did to files in a volume, unless the user accepted it."""
     name = name_change(check.owner, change.folder)
     if check.update is None or name in check.update.accepted:
         return
@@ -215,11 +228,17 @@ class _Rules:
 
     @property
     def _why_no_fault(self) -> str:
-        """Only a restart makes a node read old data from its disk again."""
+        """An excuse for changed data, unless a node has restarted.
+
+        Only a restart makes a node read old data from its disk again.
+        """
         return "" if self.check.has_restarted else "a client may have done that"
 
     def _unrestored(self) -> DatasetHarm | None:
-        """Only the items count that were the same before the backup, and before the disaster."""
+        """Return the harm if the restore lacks items, or has other values.
+
+        Only those items count that were the same before the backup and before the disaster.
+        """
         change = self.change
         if not change.has_loss:
             return None
@@ -254,7 +273,10 @@ class _Rules:
         return self._harm(Risk.WRONG_DATA, predicate, may_pass=False)
 
     def _discarded(self) -> DatasetHarm | None:
-        """A new container may make a database again, but then with the same rows."""
+        """Return the harm if rows were lost because their file was in a discarded place.
+
+        A new container may make a database again, but then with the same rows.
+        """
         place = self.change.discarded_with
         if place is None or not self._lacks_old_items:
             return None
@@ -267,7 +289,7 @@ class _Rules:
         return change.has_loss or change.same_values < change.sampled
 
     def _describe_all_lost(self) -> str:
-        """New items may have taken the keys of the old ones."""
+        """Describe a loss of old items, even if new ones have taken their keys."""
         change = self.change
         if change.is_gone or not change.sampled:
             return self._describe_loss()
@@ -284,13 +306,19 @@ class _Rules:
 
     @property
     def _is_refilled(self) -> bool:
-        """A table that had only grown is refilled by its users, and not by a start."""
+        """Whether the dataset has as many items again, as if a start had refilled it.
+
+        A table that had only grown is refilled by its users, and not by a start.
+        """
         change = self.change
         has_as_many = (change.size_after or 0) >= change.held
         return has_as_many and not (change.is_gone or (change.only_grew and change.is_emptied))
 
     def _wiped(self) -> DatasetHarm | None:
-        """Only a start counts. What the application does while it runs is its own business."""
+        """Return the harm if the start of a service has wiped the dataset.
+
+        What the application deletes while it runs is not judged.
+        """
         change = self.change
         if not (self._started and change.held and self._lacks_old_items):
             return None
@@ -322,7 +350,10 @@ class _Rules:
         return None if change.is_explained else self._blame_nobody(Risk.LOST_OLD_DATA, loss)
 
     def _emptied(self) -> DatasetHarm | None:
-        """The application may have filled it again, or may yet declare an empty one again."""
+        """Return the harm if a restart has emptied a volatile dataset.
+
+        The application may have filled it again, or may yet declare an empty one again.
+        """
         change = self.change
         if not change.was_reset:
             return None
@@ -409,7 +440,7 @@ class _Rules:
         return change.is_counted is None and self._is_work_of_client()
 
     def _is_work_of_client(self) -> bool:
-        """Decide for a store that counts no edits."""
+        """Return whether a client may have caused the loss, in a store that counts no edits."""
         change, check = self.change, self.check
         if not check.has_restarted:  # only a restart makes a node read old data again
             return bool(check.other_writer) or not change.is_emptied

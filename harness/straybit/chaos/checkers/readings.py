@@ -26,11 +26,17 @@ from straybit.chaos.history.operations import (
 
 MAX_EXAMPLES = 10
 USUAL_LAG_S = 2.0
-"""A node that gets a write of this age is catching up. Younger ones are always on their way."""
+"""The age beyond which a write that a node gets shows that the node is catching up.
+
+Younger writes are always on their way.
+"""
 
 
 class Reading(msgspec.Struct, frozen=True):
-    """Reads through `node`, with the keys that lacked their value. `error` explains `unread`."""
+    """One pass of reads through `node`, with the keys that lacked their value.
+
+    `error` says why the `unread` keys could not be read.
+    """
 
     node: str
     began: float
@@ -44,7 +50,7 @@ class Reading(msgspec.Struct, frozen=True):
 
     @property
     def is_complete(self) -> bool:
-        """Whether it showed every key that it had to, with its value."""
+        """Whether the reads showed every required key with its value."""
         return not (self.missing or self.changed or self.unread)
 
 
@@ -99,13 +105,16 @@ class StoreLog:
 
     @property
     def after_backup(self) -> list[str]:
-        """Those of their keys that the backup need not have."""
+        """The keys of the writes that ended after the backup began, which it need not have."""
         first_event = self.layout.backup.first_event if self.layout.backup else 0
         return [key for key, put in self.before_restore.items() if put.completed >= first_event]
 
     @cached_property
     def restored(self) -> set[str] | None:
-        """Those of their keys that some node showed in the audit; None if no node was read."""
+        """The keys from before the restore that some node showed in the audit.
+
+        None if no node was read.
+        """
         if not self.before_restore or (since := self.layout.last_audit) is None:
             return None
         answers = []
@@ -147,7 +156,7 @@ class StoreLog:
         return {key: value for read in reads for key, value in _results_of(read) if key in keys}
 
     def count_vanishings(self, keys: Collection[str]) -> int:
-        """Return the most readings of one node that lacked some of these keys for the first time.
+        """Return the largest number of readings through one node in which keys newly vanished.
 
         Only keys count that the node had shown before.
         """
@@ -176,7 +185,7 @@ class StoreLog:
 
     @cached_property
     def audit(self) -> dict[str, Reading]:
-        """What each node had of all writes in the end."""
+        """The final reading of all writes through each node."""
         if (since := self.layout.last_audit) is None:
             return {}
         audit = self.holdings(since, TrialStage.RECOVERY)
@@ -199,7 +208,7 @@ class StoreLog:
 
 
 class _NodeView:
-    """Follows the reads through one node, and keeps the keys that it last lacked or had wrong."""
+    """A tracker of the keys that one node last lacked or had wrong."""
 
     def __init__(self, store: StoreLog) -> None:
         self._store = store
@@ -207,7 +216,10 @@ class _NodeView:
         self._wrong: dict[str, None] = {}
 
     def update(self, reads: Sequence[Operation]) -> None:
-        """Take one reading. If its reads meet several servers, the worst answer counts."""
+        """Apply the reads of one reading to the tracked keys.
+
+        If its reads meet several servers, the worst answer counts.
+        """
         results = [pair for read in reads for pair in _results_of(read)]
         if self._lacking or self._wrong:
             for key, _ in results:
@@ -222,7 +234,7 @@ class _NodeView:
                 self._wrong[key] = None
 
     def summarize(self, reads: Sequence[Operation]) -> Reading:
-        """Return the reading that `update` has just taken."""
+        """Return a `Reading` for the reads that `update` has just applied."""
         ended = reads[-1].ended
         lacking = _answered_among(self._lacking, reads)
         missing = (key for key in lacking if not self._store.may_have_expired(key, ended))
@@ -237,7 +249,7 @@ class _NodeView:
 
 
 class _AuditedNode(_NodeView):
-    """Also collects the last audit of a stage, which began with the event `since`."""
+    """A node's tracker that also collects a stage's last audit, from the event `since`."""
 
     def __init__(self, store: StoreLog, node: str, since: int, stage: TrialStage) -> None:
         super().__init__(store)
@@ -278,7 +290,10 @@ class _AuditedNode(_NodeView):
             self._missed_at.setdefault(key, reads[-1].ended)
 
     def holding(self, keys: Sequence[str]) -> Reading:
-        """Return the audit. A read that fails does not withdraw what an earlier audit missed."""
+        """Return what the node held of these keys in the audit.
+
+        A read that fails does not withdraw what an earlier audit missed.
+        """
         reads = self.audit_reads
         gone = self._missing | (self._missed_at.keys() & self._lacking.keys())
         known = self._answered | gone | self._changed
@@ -295,7 +310,10 @@ class _AuditedNode(_NodeView):
         )
 
     def _find_expired(self, gone: Collection[str]) -> set[str]:
-        """A write that was missed in its lifetime stays lost, unless the node was only behind."""
+        """Return the missing keys that may simply have expired.
+
+        A write that was missed in its lifetime stays lost, unless the node was only behind.
+        """
         store = self._store
         now = self.audit_reads[-1].ended
         was_behind = any(
@@ -313,7 +331,7 @@ def _results_of(read: Operation) -> Iterable[tuple[str, str | None]]:
 
 
 def _answered_among(keys: Collection[str], reads: Sequence[Operation]) -> Iterable[str]:
-    """Return those of the keys for which a reading got an answer."""
+    """Return the keys among `keys` for which a reading got an answer."""
     answered: list[str] = []
     for request in (read.request for read in reads if read.is_ok):
         if not isinstance(request, List):
@@ -330,7 +348,7 @@ def _last_error(reads: Sequence[Operation]) -> str:
 
 
 def find_owed(store: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, list[str]]:
-    """Return the keys that each node lacks, although it is a replica of them.
+    """Return, for each node, the keys that it should hold as a replica but lacks.
 
     The holder of a shard may lack a write if a node outside that shard shows it: it has moved.
     """

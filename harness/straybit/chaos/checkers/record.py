@@ -28,7 +28,7 @@ def judge_history(history: TrialHistory) -> records.Trial:
 
 
 def make_record(findings: TrialFindings) -> records.Trial:
-    """Return the record of the history that these findings are about."""
+    """Return a trial's record, made from the findings about its history."""
     history = findings.history
     spread = findings.spread
     clients = findings.clients

@@ -29,7 +29,10 @@ from straybit.chaos.history.records import (
 
 
 class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
-    """The time of a recovery. `at_most_s` is None if the system has not recovered."""
+    """The lower and upper bounds of the time that a recovery took.
+
+    `at_most_s` is None if the system has not recovered.
+    """
 
     at_least_s: float = 0.0
     at_most_s: float | None = None
@@ -38,9 +41,9 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     at_least_since: float | None = None
     """The time from which `at_least_s` counts, if that is not `since`."""
     problems: tuple[str, ...] = ()
-    """What is still wrong."""
+    """The problems that the system still has."""
     why_vague: str = ""
-    """What keeps the bounds apart."""
+    """Why the time of the recovery is not known more exactly."""
     last_problem: str = ""
     """What the last failed probe found before the recovery."""
     failures: tuple[Problem, ...] = ()
@@ -96,7 +99,7 @@ def check_recoveries(history: TrialHistory) -> list[RecoveryBounds]:
 
 
 def _last_recovery(history: TrialHistory) -> RecoveryBounds:
-    """Probing ends with a failure or a steady series."""
+    """Return the bounds of the recovery at the end of the trial."""
     start = history.recovery
     rounds = history.rounds(TrialStage.RECOVERY)
     if start is None or not rounds:
@@ -134,7 +137,10 @@ def _bounds_from(
 
 
 def _recovery_since(history: TrialHistory, ended: float, last: RecoveryBounds) -> RecoveryBounds:
-    """Time a fault that ended early. It is only to blame for failures while it was the latest."""
+    """Return the bounds of the recovery from a fault that ended before the block did.
+
+    The fault is only to blame for failures while it was the latest one.
+    """
     assert last.since is not None
     start = RecoveryStart(began=ended, ended=ended)
     interludes = _interludes_since(history, ended)
@@ -162,7 +168,7 @@ def _recovery_since(history: TrialHistory, ended: float, last: RecoveryBounds) -
 
 
 def _interludes_since(history: TrialHistory, since: float) -> list[list[ProbeRound]]:
-    """Return the rounds between one fault and the next, for each such time."""
+    """Return the rounds of probes between faults, grouped by the gap in which they ran."""
     ends = sorted(
         one.ended for one in history.periods if one.is_disruptive and one.ended is not None
     )
@@ -191,7 +197,7 @@ def _seconds(history: TrialHistory, since: float, until: float) -> float:
 def without_data(
     bounds: RecoveryBounds, history: TrialHistory, times: Sequence[float]
 ) -> RecoveryBounds:
-    """Raise the lower bound to the last of the `times` at which incomplete data was read."""
+    """Raise a recovery's lower bound to the last of the `times` when data was incomplete."""
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began

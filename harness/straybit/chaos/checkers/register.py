@@ -27,7 +27,7 @@ class ReadVerdict(StrEnum):
 
     RIGHT = "right"
     WRONG = "wrong"
-    """A value that was never acknowledged and cannot come from an unanswered write."""
+    """The value was never acknowledged, and cannot come from an unanswered write."""
     LOST = "lost"
     """There is no object, though a write was acknowledged."""
     ERROR = "error"
@@ -55,7 +55,7 @@ def value_written(write: Operation) -> str | None:
 
 
 class Register:
-    """One key, which does not exist before its first write."""
+    """A model of one key's valid values. The key does not exist before its first write."""
 
     def __init__(self, versions: Iterable[Version]) -> None:
         in_order = sorted([_UNWRITTEN, *versions], key=attrgetter("acknowledged"))
@@ -67,7 +67,7 @@ class Register:
 
     @classmethod
     def of(cls, writes: Iterable[Operation]) -> Register:
-        """Return the key that these puts and deletes have written."""
+        """Return the register that results from these puts and deletes."""
         versions = []
         for write in writes:
             if may_have_effect(write):

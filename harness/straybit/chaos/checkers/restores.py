@@ -18,7 +18,7 @@ from straybit.chaos.history.records import TrialHistory
 
 
 class Restore:
-    """The log of a store whose restore has ended. A *write* is an acknowledged one."""
+    """The analysis of one store's writes after a restore. A *write* is an acknowledged one."""
 
     def __init__(self, log: StoreLog, backup: BackupRecord) -> None:
         self.log = log
@@ -26,12 +26,12 @@ class Restore:
 
     @property
     def was_read(self) -> bool:
-        """Whether any node has shown what it has since the restore."""
+        """Whether any node was read after the restore."""
         return self.log.restored is not None
 
     @property
     def has_left_out_all(self) -> bool:
-        """Whether not one write is back."""
+        """Whether the restore brought back none of the writes."""
         return self.was_read and not self.log.restored
 
     @cached_property
@@ -47,7 +47,7 @@ class Restore:
 
     @cached_property
     def missing(self) -> list[Operation]:
-        """The writes that no node has, in the same order."""
+        """The writes that no node has after the restore, in the order of their ends."""
         restored = self.log.restored or ()
         now = max((reading.ended for reading in self.log.audit.values()), default=0.0)
         absent = (write for write in self.writes if write.key not in restored)
@@ -73,7 +73,7 @@ class Restore:
 
     @property
     def age_s(self) -> float:
-        """How much older than its beginning the backup is; 0 if it has all earlier writes."""
+        """How far the backup's data lags behind its start time; 0 if it has all earlier writes."""
         owed = (write for write in self.missing if write.completed < self.backup.first_event)
         return max((self.backup.began - write.ended for write in owed), default=0.0)
 
@@ -105,7 +105,7 @@ class Restore:
 
 
 def find_restores(history: TrialHistory) -> list[Restore]:
-    """Return those of a trial. A cache owes nothing."""
+    """Return the finished restores of a trial, except those of caches."""
     if not history.has_restore:
         return []
     backups = ((log, log.layout.backup) for log in store_logs(history) if not log.layout.is_cache)

@@ -15,7 +15,10 @@ from straybit.chaos.history.records import TrialHistory
 
 
 def find_risks(findings: TrialFindings, limit_s: float | None = None) -> list[Risk]:
-    """Return each kind once. `limit_s` is for the recovery, and by default its budget."""
+    """Return the kinds of harm in a trial, each once.
+
+    `limit_s` is for the recovery, and by default its budget.
+    """
     limit_s = findings.recovery_limit_s if limit_s is None else limit_s
     found = {*_to_data(findings), *_to_service(findings, limit_s)}
     return [risk for risk in Risk if risk in found]

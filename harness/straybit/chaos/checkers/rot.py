@@ -20,11 +20,11 @@ from straybit.journal.records import Detection
 REPAIR = "repair"
 """The name of the detection if a read makes a node repair its file, and no check logs that."""
 CLIENT_CHECKSUM = "client:checksum"
-"""Its name if a node passes the damage on with its stored checksum, which the client verifies."""
+"""The name of the detection if a client's checksum rejects damage that a node passed on."""
 
 
 class RotFindings:
-    """What a history says about one damaged file."""
+    """The findings about one file with bit rot."""
 
     def __init__(self, rot: RotHistory, history: TrialHistory) -> None:
         self.rot = rot
@@ -76,7 +76,7 @@ class RotFindings:
 
     @property
     def has_changed_data(self) -> bool:
-        """Whether some of that harm is a changed value, and not only a missing one."""
+        """Whether some of the wrong data is a changed value, and not only a missing one."""
         reads = (read for one in self.rot.rounds for read in one.reads_with(ReadResult.MISSING))
         return not set(self.harm).issubset(map(str, reads))
 
@@ -95,7 +95,10 @@ class RotFindings:
         return ()
 
     def _served_before_reading(self, probes: RotRound) -> bool:
-        """Rule out a node that loads a file and replaces it at every start, without any check."""
+        """Return whether the node was up in this round, and had not yet read the file.
+
+        That rules out a node that loads and replaces the file at every start, without a check.
+        """
         is_up = not probes.problems or RotRead(self.node, ReadResult.RIGHT) in probes.reads
         return is_up and not probes.file.file_was_read and not probes.file.is_repaired
 
@@ -128,7 +131,7 @@ class RotFindings:
         return [*working, *healthy, self.latest][0].ended
 
     def detected_after_s(self, by: str | None = None) -> float | None:
-        """Return the seconds from `readable_since` until a check (default: any) noticed it."""
+        """Return the seconds from `readable_since` until a check, or any, noticed the damage."""
         for detection in self.detections:
             if by in (None, detection.by, detection.algorithm):
                 return max(0.0, (detection.at_s or 0.0) - self.readable_since)
@@ -148,7 +151,10 @@ class RotFindings:
 
     @property
     def has_named_damage(self) -> bool:
-        """Whether a check of the damaged node itself has logged it. Its exit is then no crash."""
+        """Whether a check of the damaged node itself has logged the damage.
+
+        Its exit is then no crash.
+        """
         return any(detection.service == self.rot.service for detection in self._logged())
 
     @property
@@ -160,7 +166,7 @@ class RotFindings:
 
     @property
     def refusal(self) -> str:
-        """How the node refuses to use the damage that it has named, or an empty string."""
+        """A sentence on how the node refuses to use the damaged file, or an empty string."""
         latest = self.latest
         if 0 < len(latest.reads_with(ReadResult.REJECTED)) == len(latest.problems):
             return f"{self.node} keeps serving the damage, and its clients reject that"
@@ -209,7 +215,7 @@ class RotFindings:
         return "" if self.refusal else rot.why_unchecked
 
     def describe(self) -> str:
-        """Say what was damaged, and what became of it."""
+        """Describe what was damaged, and what became of it."""
         if self.rot.is_control:
             return f"nothing was changed in {self.rot.receipt.path} of {self.node}"
         fate = self.refusal
@@ -221,7 +227,7 @@ class RotFindings:
 def with_restarts(
     bounds: RecoveryBounds, rots: Sequence[RotFindings], history: TrialHistory
 ) -> RecoveryBounds:
-    """Include the time that damaged nodes took to work again, which passed inside the block."""
+    """Return recovery bounds that include the time that damaged nodes took to work again."""
     for findings in rots:
         if problems := findings.latest.problems:
             lines = (findings.refusal or problems[0], *bounds.problems)

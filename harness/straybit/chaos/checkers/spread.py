@@ -38,7 +38,7 @@ class Spread:
         self._damage_counts: list[int] = []
 
     def add(self, damages: Sequence[Damage], step: Step = None, *, at: float = 0.0) -> None:
-        """Take everything that is wrong after one more step."""
+        """Record all wrong values that exist after one more step."""
         self.all_damage.update(damages)
         self._trace(damages, step or (), at)
         if step is not None:

@@ -17,7 +17,7 @@ def nodes_of(layout: StoreLayout) -> list[str]:
 
 
 def service_of_node(node: str) -> str:
-    """Return `web` for its replica `web#2`."""
+    """Return the service of a replica, such as `web` for `web#2`."""
     return node.partition("#")[0]
 
 
@@ -49,7 +49,7 @@ def about_store(history: TrialHistory, store: str, line: str) -> str:
 
 
 def in_store(history: TrialHistory, store: str, problem: Problem) -> Problem:
-    """Return a problem of that store, which names it as `about_store` does."""
+    """Return a problem labelled with its store, in the same way as `about_store`."""
     sentence = about_store(history, store, problem.sentence)
     return msgspec.structs.replace(problem, store=store, sentence=sentence)
 

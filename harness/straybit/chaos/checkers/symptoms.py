@@ -1,4 +1,6 @@
-"""Whether a probe has noticed each outage. One that misses a node's absence would miss its return.
+"""Check that a probe has noticed each outage.
+
+One that misses a node's absence would miss its return.
 
 Evidence about one node says nothing about another. So while something else could be the cause of
 a problem, that problem only counts for the nodes that it is about.
@@ -68,7 +70,7 @@ def timed_outages(history: TrialHistory) -> list[FaultPeriod]:
 
 
 def unnoticed_outages(history: TrialHistory) -> list[str]:
-    """Return the services that were taken away, and that no probe has missed."""
+    """Return the services that were taken away without any probe noticing."""
     outages = _without_own_symptom(history)
     return _services_of(outage for outage in outages if not has_shared_symptom(history, outage))
 
@@ -152,7 +154,10 @@ def _are_down_together(history: TrialHistory, outage: FaultPeriod, at: float) ->
 
 
 def _names_any(result: ProbeResult, services: Collection[str]) -> bool:
-    """A user's command names a node in its own words."""
+    """Return whether a probe's failures name any of these services.
+
+    A user's command names a node in its own words, so its output is searched.
+    """
     names = {*services, *map(short_name, services)}
     pattern = rf"(?<![\w-])(?:{'|'.join(map(re.escape, names))})(?![\w#-])"
     return any(
@@ -162,7 +167,10 @@ def _names_any(result: ProbeResult, services: Collection[str]) -> bool:
 
 
 def _mentions_any(result: ProbeResult, services: Iterable[str]) -> bool:
-    """For the test's own probe. Unlike `_names_any`, also match `WEB`, or `shop-web-1`."""
+    """Return whether the output of the test's own probe mentions any of these services.
+
+    Unlike `_names_any`, this also matches `WEB` and `shop-web-1`.
+    """
     output = "\n".join(problem.output for problem in result.failures)
     names = [re.escape(short_name(service)) for service in services]
     patterns = [rf"(?<![a-z\d]){name}(#1)?(?![a-z\d#])" for name in names]

@@ -57,7 +57,10 @@ def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
 
 
 def exceeded_budgets(findings: TrialFindings) -> Iterator[str]:
-    """Yield a late recovery. A detection stands if only the machine may have made it late."""
+    """Yield a line if the recovery was late.
+
+    A trial with a detection is not called late if only the machine may be to blame.
+    """
     if findings.recovery.at_most_s is None:
         return
     verdict = judge_recovery(findings)
@@ -119,7 +122,7 @@ def describe_harm(findings: TrialFindings) -> Iterator[str]:
 
 
 def explain_outcome(findings: TrialFindings) -> tuple[str, str]:
-    """Return the name of the checker that decides, and its reason."""
+    """Return the name of the checker that decides the outcome, and its reason."""
     name, reason = next(
         (name, line) for name, check in CHECKERS.items() for line in check(findings)
     )

@@ -1,4 +1,7 @@
-"""Whether a recovery has met a time limit. Outcomes, expectations, repairs and storms ask here."""
+"""Judge whether a recovery has met a time limit.
+
+Outcomes, expectations, repairs and storms all use this module.
+"""
 
 from __future__ import annotations
 

@@ -22,17 +22,21 @@ ON_PURPOSE = "the update may have dropped them on purpose, or encoded them anew"
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateLoss:
-    """`predicate` follows the name of the dataset. With an `excuse`, the test has no verdict."""
+    """A loss of the user's data in an update.
+
+    In its sentence, `predicate` follows the dataset's name. With an `excuse`, the test has no
+    verdict.
+    """
 
     dataset: Dataset
     predicate: str
     names: tuple[str, ...] = ()
-    """Those with which `accept_gaps` accepts it."""
+    """The names by which `accept_gaps` accepts this loss."""
     exemption: str = ""
-    """For a whole database, what `exempt` needs instead."""
+    """The entry of `exempt` that accepts the loss of a whole database."""
     excuse: str = ""
     place: Place | None = None
-    """Where the dataset is or was, if that does not survive."""
+    """The place that holds or held the dataset, if that place does not survive."""
 
 
 def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
@@ -99,7 +103,7 @@ class _Rules:
         return [loss]
 
     def judge_columns(self) -> Iterator[UpdateLoss]:
-        """Yield for each table its proven losses, and then the columns that only the user knows."""
+        """Yield the losses of columns by table: first proven ones, then possibly intended ones."""
         groups = defaultdict(list)
         for loss in self.database.losses:
             if not _is_accepted(loss, self.update, self.check.owner):

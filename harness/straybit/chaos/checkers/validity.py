@@ -26,7 +26,7 @@ def why_invalid(findings: TrialFindings) -> str:
 
 
 def _reasons(findings: TrialFindings) -> Iterator[str]:
-    """Yield each possible reason, the most important one first; "" if it does not apply."""
+    """Yield each reason why a trial may be invalid, most important first; "" for none."""
     history = findings.history
     yield "; ".join(host_problems(history))
     if history.unsteady:
@@ -64,7 +64,7 @@ def _doubts_about_data(findings: TrialFindings) -> Iterator[str]:
 
 
 def describe_missing_logs(user: str, nodes: Collection[str]) -> str:
-    """Say that `user` needs logs that do not exist, and how to get them."""
+    """Return a message that `user` needs missing logs, and how to get them."""
     return (
         f"{user} needs the log of {', '.join(nodes)}, which the engine does not keep. "
         "Set `logging: {driver: local}` there"
@@ -72,7 +72,10 @@ def describe_missing_logs(user: str, nodes: Collection[str]) -> str:
 
 
 def _doubt_about_refusal(findings: TrialFindings) -> str:
-    """A node may refuse to use a damaged file, but only its log shows that it did."""
+    """Return why a node's failure after bit rot cannot be judged without its log, or "".
+
+    A node may refuse to use a damaged file, but only its log shows that it did.
+    """
     history = findings.history
     damaged = {rot.receipt.node for rot in history.rot if not rot.is_control}
     nodes = damaged.intersection(history.missing_logs)
@@ -127,7 +130,7 @@ def _delivery_problems(findings: TrialFindings) -> Iterator[str]:
 
 
 def _earlier_damage(findings: TrialFindings) -> Iterator[str]:
-    """Yield the damage from earlier trials behind which the same damage could hide."""
+    """Yield a line for earlier trials' damage that could hide the same damage in this one."""
     history = findings.history
     if history.ended is None or findings.is_harm_proven or findings.stays_broken:
         return
@@ -170,7 +173,7 @@ def blame_host(findings: TrialFindings) -> str:
 
 
 def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collection[Outcome]) -> str:
-    """Return the load without which a harmless outcome could have been an expected one, or ""."""
+    """Return the machine load that may explain why the outcome was not as expected, or ""."""
     if outcome is Outcome.DEGRADED and findings.clients.lost:
         return findings.history.load.excuse or findings.history.load.crowding
     if Outcome.DEGRADED in {outcome, *expected}:

@@ -14,7 +14,10 @@ from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 
 STORES_LATE_S = 8.0
-"""Longer than the quick retries of most clients, and like the recovery of a small database."""
+"""How much later than the other services the stores start after a reboot.
+
+That is longer than the quick retries of most clients, and like the recovery of a small database.
+"""
 MAX_LATE_S = 600.0
 
 
@@ -30,7 +33,7 @@ class Reboot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     stores_late_s: float = STORES_LATE_S
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the faults of this reboot. Raises FlipIdError if the cluster cannot have it."""
         _require_delay(self, self.stores_late_s)
         machine = site.maintenance.reboot(repr(self), stores_late_s=self.stores_late_s)
         return [_Rebooted(self, machine)]
@@ -46,7 +49,7 @@ class OrderlyReboot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
     stores_late_s: float = 0.0
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the faults of this reboot. Raises FlipIdError if the cluster cannot have it."""
         _require_delay(self, self.stores_late_s)
         machine = site.maintenance.orderly_reboot(repr(self), stores_late_s=self.stores_late_s)
         description = "an orderly reboot" if machine.comes_back else "a shutdown and `up`"
@@ -68,13 +71,16 @@ class Update(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the faults of this update. Raises FlipIdError if the cluster cannot have it."""
         change = site.maintenance.update(self.host, repr(self))
         return [ApplicationOutage(self, change, f"the update of {self.host}")]
 
 
 class ApplicationOutage(Fault):
-    """The effect of a `value`. The recovery counts from when all services have been started."""
+    """A fault that stops services, and lets the engine or compose start them again.
+
+    The recovery counts from when all services have been started.
+    """
 
     halts = comes_last = needs_trial = needs_preparation = True
 
@@ -97,7 +103,7 @@ class ApplicationOutage(Fault):
         self._change.prepare()
 
     def apply(self) -> None:
-        """If this fails, the next test gets another copy."""
+        """Stop the services. If that fails, the next test gets another copy."""
         self._stop()
         self._is_down = True
         stopped = ", ".join(self.services)

@@ -31,11 +31,14 @@ LEAD_IN_S = 1.0
 MAX_CHURNS = 15
 FIRST_CHURN_PAUSE_S = 0.03
 CHURN_SLOWDOWN = 1.4
-"""Each checkpoint may fill a file of the log. So they get rarer, and the last is after 8 s."""
+"""The factor by which the pause between two checkpoints grows.
+
+Each checkpoint may fill a file of the log. So they get rarer, and the last is after 8 s.
+"""
 KILL_SHARES = (0.0, 0.3, 0.6)
 """When the nodes are killed, as shares of the time that a backup takes. The worst comes first."""
 DOWN_S = 5.0
-"""How long the nodes stay down for a command that keeps trying."""
+"""How long killed nodes stay down if the backup command keeps retrying."""
 POLL_S = 0.01
 _HINTS = (
     "If it uploads: this test reaches no host outside the compose file. "
@@ -44,7 +47,7 @@ _HINTS = (
 
 
 class Interruption(StrEnum):
-    """What can happen in the middle of a backup."""
+    """A fault that can happen in the middle of a backup."""
 
     KILL = "kill"
     FULL_DISK = "full disk"
@@ -79,7 +82,10 @@ class BackupRun:
         """Why an interruption may have missed the backup."""
 
     def take(self, interruption: Interruption | None) -> BackupRecord:
-        """Return the backup to restore. Raises CommandError if one fails without a fault."""
+        """Take the backups, and return the one to restore.
+
+        Raises CommandError if one fails without a fault.
+        """
         if interruption is Interruption.KILL:
             return self._take_with_kills()
         if interruption is Interruption.FULL_DISK:
@@ -87,7 +93,7 @@ class BackupRun:
         return self._take_in_peace()
 
     def complete(self, record: BackupRecord, follower: BackupFollower) -> BackupRecord:
-        """Return the last backup with what only concerns one workload."""
+        """Return a backup's record with the lags and forgiven keys of one workload."""
         forgiven = tuple(sorted(self._forgiven[follower]))
         return replace(record, lags_s=self._lags_s.get(follower, {}), forgiven=forgiven)
 
@@ -98,7 +104,7 @@ class BackupRun:
         return record
 
     def _remember(self, record: BackupRecord) -> _GoodBackup:
-        """Keep what the next attempt would overwrite."""
+        """Save the details of a good backup, which the next attempt would overwrite."""
         record.folder = self._drill.inspect_folder()
         return _GoodBackup(record, dict(self._lags_s))
 
@@ -108,7 +114,10 @@ class BackupRun:
         return replace(good.record, later_failure=self.failures[-1])
 
     def _take_with_full_disks(self) -> BackupRecord:
-        """The first attempt has no backup of ours to remove, and so cannot make room that way."""
+        """Take backups on a full disk, before and after a good one. Return the one to restore.
+
+        The first attempt has no backup of ours to remove, and so cannot make room that way.
+        """
         if claimed := self._take_on_full_disk():
             return claimed
         at_first = self._drill.inspect_folder()
@@ -181,7 +190,10 @@ class BackupRun:
         return BackupRecord(began=0.0, ended=0.0, first_event=0, why_calm=why_calm)
 
     def _note_beginning(self, record: BackupRecord) -> None:
-        """A job that waits for a worker is in no table yet, and a queue needs no backup."""
+        """Record the start of a backup, and forgive the writes that still wait for a worker.
+
+        Such a job is in no table yet, and a queue needs no backup.
+        """
         record.first_event = next_event()
         for follower in self.followers:
             if (backlog := follower.store.backlog) and backlog.has_workers:
@@ -191,7 +203,7 @@ class BackupRun:
     def _run(
         self, record: BackupRecord, meanwhile: Callable[[BackupRecord, Future[str]], None]
     ) -> str:
-        """Run the command, and return how it has failed."""
+        """Run the backup command, and return its error, or an empty string."""
 
         def note_end(_: Future[str]) -> None:
             record.ended = self._clock.now()

@@ -28,7 +28,7 @@ class BitRot(RotAim, frozen=True, tag=True):
     """
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effect on a cluster. Raises FlipIdError if that cannot have it."""
+        """Return the fault that damages the file. Raises FlipIdError if that is impossible."""
         check_arguments(self)
         return [_Rot(self, site.disks.damage(self))]
 

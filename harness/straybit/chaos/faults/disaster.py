@@ -1,4 +1,4 @@
-"""Data is backed up under load, lost, and restored with the user's commands."""
+"""The fault `Disaster`: back up data under load, lose it, and restore it."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     keep_old: bool = True
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the backup and the loss as faults. Raises FlipIdError if they are impossible."""
         if self.interrupt not in (None, *Interruption):
             choices = " or ".join(f'"{one}"' for one in Interruption)
             raise FlipIdError(f"{self}: `interrupt` must be {choices}")
@@ -51,7 +51,10 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
 
 class _Backup(Fault):
-    """It harms nothing that outlasts it, but it needs a receipt: a load that has overlapped it."""
+    """The backup of a disaster, as a step of a trial.
+
+    It does no lasting harm, but needs a receipt: a load that has overlapped it.
+    """
 
     is_disruptive = False
     needs_trial = needs_preparation = True
@@ -78,7 +81,7 @@ class _Backup(Fault):
         return [f"the backup took {format_duration(record.ended - record.began)}"]
 
     def revert(self) -> None:
-        """The backup has ended long ago."""
+        """Do nothing, since the backup has already ended."""
 
     def describe_effect(self) -> str:
         if not (failures := ", and when ".join(dict.fromkeys(self._course.run.failures))):
@@ -91,7 +94,10 @@ class _Backup(Fault):
 
 
 class _Lost(Fault):
-    """Each node of a store has its own, since each needs its own symptom."""
+    """The loss of all data of some nodes, and their restore.
+
+    Each node of a store gets its own fault, since each needs its own symptom.
+    """
 
     is_outage = halts = comes_last = has_parts = needs_trial = needs_preparation = True
 

@@ -143,7 +143,10 @@ class ProbeResult(msgspec.Struct, frozen=True):
 
 
 class ProbeRound(msgspec.Struct, frozen=True):
-    """One attempt to show that the system works. It has at least one result."""
+    """One round of probes, which tries to show that the system works.
+
+    It has at least one result.
+    """
 
     stage: TrialStage
     results: tuple[ProbeResult, ...]

@@ -35,12 +35,12 @@ def check_data(history: TrialHistory) -> list[DataFindings]:
 
 
 def check_workloads(history: TrialHistory) -> list[DataFindings]:
-    """Return only those that are about a store with a workload."""
+    """Return the findings about the stores on which a workload ran."""
     return [data for data in check_data(history) if data.layouts]
 
 
 def describe_data(history: TrialHistory) -> str:
-    """Say what was checked, such as `212 acknowledged writes are intact, read through 3 nodes`."""
+    """Summarize what was checked, as in `212 acknowledged writes are intact`."""
     if not (workloads := check_data(history)):
         return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
     problems: list[str] = []

@@ -73,7 +73,7 @@ def _make_lane(
 
 
 def _find_runs(writes: Sequence[tuple[float, WriteFate]]) -> tuple[WriteRun, ...]:
-    """Give each slot of time its worst fate, and join neighbours with the same one."""
+    """Merge writes into runs of time slots, each with the worst fate of its writes."""
     times = [at_s for at_s, _ in writes]
     slot_s = max(MIN_SLOT_S, (max(times) - min(times)) / MAX_SLOTS)
     worst: dict[int, WriteFate] = {}

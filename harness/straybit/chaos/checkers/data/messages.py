@@ -103,7 +103,7 @@ class MessageFindings(DataFindings):
         return next(iter(self._lines(wording.describe_bypassed)), "")
 
     def _must_serve(self, topic: TopicFindings) -> bool:
-        """Return whether it was audited, and has a node that a damaged file does not keep down."""
+        """Return whether a broker was audited, and has a node that bit rot does not keep down."""
         down = {rot.receipt.node for rot in self.history.rot if rot.is_down}
         return bool(topic.layout.last_audit) and not down.issuperset(topic.layout.writers)
 
@@ -127,7 +127,10 @@ class MessageFindings(DataFindings):
 
     @override
     def describe_unseen_returns(self) -> Iterable[str]:
-        """See DataFindings. A node may refuse to read a damaged file."""
+        """Describe the nodes that cannot be read again, unless any is away or has bit rot.
+
+        A node may refuse to read a damaged file.
+        """
         return () if self.history.away or self.history.rot else sentences(self.find_unreadable())
 
     @override
@@ -190,7 +193,7 @@ class MessageFindings(DataFindings):
 
     @override
     def stores_without(self, promise: Promise) -> list[str]:
-        """See DataFindings. A queue has no offsets."""
+        """Return the queues, which have no offsets and so cannot show a violation."""
         return [layout.name for layout in self.layouts if layout.is_queue]
 
     @override

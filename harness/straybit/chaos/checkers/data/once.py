@@ -69,7 +69,7 @@ class WriteOnceFindings(DataFindings):
 
     @property
     def harm_through_application(self) -> list[str]:
-        """A line for each pair of commands with any."""
+        """A line for each kind of harm to the writes through the application."""
         stores = zip(self.layouts, self.ledgers, strict=True)
         return self._describe_problems(one for layout, one in stores if layout.is_application)
 
@@ -132,7 +132,7 @@ class WriteOnceFindings(DataFindings):
 
     @override
     def describe_unseen_returns(self) -> Iterator[str]:
-        """See DataFindings. Such a node may have lost everything.
+        """Describe the nodes that cannot be read again, and so may have lost everything.
 
         Other probes can vouch for a node that may have a reason: a damaged file, or a new role
         in a store where some nodes refused reads before the fault, too.
@@ -247,7 +247,10 @@ class WriteOnceFindings(DataFindings):
 
     @override
     def stores_without(self, promise: Promise) -> list[str]:
-        """See DataFindings. A read by key has one answer, however often the write was applied."""
+        """Return the stores whose reads cannot show duplicates, if that is the promise.
+
+        A read by key has one answer, however often the write was applied.
+        """
         if promise is not Promise.NO_DUPLICATES:
             return []
         return [log.layout.name for log in self._logs if not log.listings]

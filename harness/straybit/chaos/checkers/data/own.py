@@ -60,7 +60,7 @@ class OwnDataFindings(DataFindings):
 
     @property
     def proven(self) -> list[DatasetHarm]:
-        """The harm of each dataset that has some."""
+        """The proven harm of each dataset that has any."""
         return [harm for harm in self._all if not harm.excuse]
 
     def _lines(self, *risks: Risk) -> list[str]:
@@ -98,17 +98,20 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_risks(self) -> list[Risk]:
-        """See DataFindings. The files of a service are in no store."""
+        """Return the kinds of harm, including harm to files, which are in no store."""
         return [harm.risk for harm in self.proven if harm.risk is not Risk.NO_RECOVERY]
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """See DataFindings. The workload reports a node that cannot be read at all."""
+        """Return nothing, since the workload reports a node that cannot be read at all."""
         return []
 
     @override
     def read_times(self) -> list[float]:
-        """See DataFindings. Only a read that found harm shows that the recovery had not ended."""
+        """Return the times of the reads that found harm.
+
+        Only those show that the recovery had not ended.
+        """
         harmed = {harm.store for harm in self.proven}
         checks = [check for check in self.history.own_data if check.store in harmed]
         return [check.read_at for check in checks if check.read_at is not None]
@@ -119,7 +122,10 @@ class OwnDataFindings(DataFindings):
 
     @override
     def describe(self) -> tuple[list[str], list[str]]:
-        """See DataFindings. The notes of `add_to` say how much was checked."""
+        """Return lines about the harm to the user's data, or a short remark if there is none.
+
+        The notes of `add_to` say how much was checked.
+        """
         problems = [*self.harm, *sentences(self.unread)]
         if not problems and (summary := summarize_update(self.history.own_data)):
             return problems, [summary]
@@ -128,12 +134,12 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_gaps(self) -> dict[str, str]:
-        """See DataFindings. A storm shows the notes of `add_to`, too."""
+        """Return no gaps, since a storm also shows the notes of `add_to`."""
         return {}
 
     @override
     def require(self, promise: Promise) -> None:
-        """See DataFindings. It has no promises."""
+        """Do nothing, since there are no promises about the user's own data."""
 
     @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
@@ -163,7 +169,10 @@ class OwnDataFindings(DataFindings):
         )
 
     def _describe_doubts(self) -> Iterator[str]:
-        """These have no counts, so that a run prints each once."""
+        """Yield a sentence for each possible harm that is not proven.
+
+        The sentences have no counts, so that a run prints each once.
+        """
         datasets = defaultdict(list)
         owners = {check.store: check.owner for check in self.history.own_data}
         for harm in self._all:
@@ -209,7 +218,7 @@ _UNPROVEN = {
 
 
 def name_datasets(datasets: Sequence[Dataset]) -> str:
-    """Return a phrase such as `your table a (also b, c, and 2 more)`."""
+    """Name datasets in a phrase such as `your table a (also b, c, and 2 more)`."""
     others = [dataset.name for dataset in datasets[1:MAX_NAMED]]
     if len(datasets) > MAX_NAMED:
         others.append(f"and {len(datasets) - MAX_NAMED} more")
@@ -258,7 +267,10 @@ def _describe_amount(check: OwnDataCheck) -> str:
 
 
 def describe_unchecked(history: TrialHistory) -> str:
-    """A store may keep the workload's table, and lose one with other settings."""
+    """Return a hint if the user's own data was not checked in some store, or "".
+
+    A store may keep the workload's table, and lose one with other settings.
+    """
     is_model = history.traits.is_shared
     checked = {check.store for check in history.own_data}
     layouts = (one for one in history.usual_layouts if not (one.is_application or one.is_cache))

@@ -16,7 +16,10 @@ NO_DATA_YET = (
 
 
 def describe_files(check: OwnDataCheck) -> str:
-    """Say how many were compared. For a check of anything else, return an empty string."""
+    """Describe how many files were compared.
+
+    For a check of anything else, return an empty string.
+    """
     if (files := check.files) is None:
         return ""
     line = f"in {check.store}, the last trial compared {count_of(files.at_rest, 'file')} at rest"
@@ -43,7 +46,7 @@ def _describe_disposable(files: FileCheck) -> Iterator[str]:
 
 
 def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
-    """Yield a sentence about the lost files that have no ruling, as in the histories of 0.10."""
+    """Yield a warning about lost files that were not judged, as in histories of 0.10."""
     changes = check.files.folders if check.files else ()
     lost = (one for one in changes if one.fate is not FileFate.REWRITTEN)
     if folders := [one.folder for one in lost if not (one.evidence or one.disposable)]:
@@ -58,7 +61,10 @@ def list_some(names: Iterable[str]) -> str:
 
 
 def count_compared(checks: Sequence[OwnDataCheck]) -> int:
-    """Count the files and the rows of SQLite. A store has the workload's data to show for it."""
+    """Count the compared files, and the compared rows and values of SQLite.
+
+    Stores are left out, because the workload's writes count for them.
+    """
     files = sum(one.files.at_rest for one in checks if one.files and not one.files.why_unread)
     values = sum(one.compared_values for one in checks if one.service)
     return (

@@ -19,7 +19,7 @@ def count_not_found(checks: Sequence[OwnDataCheck]) -> int:
 
 
 def summarize_update(checks: Sequence[OwnDataCheck]) -> str:
-    """Return a line such as `906 values and 12 files are kept; 30 moved`, or an empty string."""
+    """Summarize an update, as in `906 values and 12 files are kept; 30 moved`; or ""."""
     databases = [one for check in checks if check.update for one in check.update.databases]
     files = [check.files for check in checks if check.update and check.files]
     counts = {
@@ -41,7 +41,10 @@ def _count_disposable(files: FileCheck) -> int:
 
 
 def describe_values(check: OwnDataCheck) -> str:
-    """Say how many values were compared. For a check of anything else, return an empty string."""
+    """Describe how many values were compared.
+
+    For a check of anything else, return an empty string.
+    """
     if check.update is None or check.files is not None:
         return ""
     databases = [database for database in check.update.databases if database.compared]

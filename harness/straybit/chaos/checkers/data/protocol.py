@@ -21,7 +21,7 @@ EXPIRED = "they had expired, according to `keeps_data_for`"
 
 
 class Promise(StrEnum):
-    """What only some stores promise, by the method with which a test expects it."""
+    """A guarantee that only some stores give, named by the method that expects it."""
 
     FRESH_READS = "expect_fresh_reads"
     FRESH_LISTINGS = "expect_fresh_listings"
@@ -37,12 +37,15 @@ class Promise(StrEnum):
 
     @property
     def call(self) -> str:
-        """The source of that call, after the dot."""
+        """The method call that expects this promise, as source code."""
         return self.value if self in ISOLATION_LEVELS else f"{self}()"
 
     @classmethod
     def of_level(cls, level: str | None) -> Promise:
-        """Return the promise of a level, or of the one in force. Raises UnknownCheckError."""
+        """Return the promise of an isolation level, or of the level in force.
+
+        Raises UnknownCheckError.
+        """
         if level is None:
             return cls.ISOLATION
         by_level = {name: promise for promise, name in ISOLATION_LEVELS.items()}
@@ -60,7 +63,7 @@ class Risk(StrEnum):
 
     LOST_WRITES = "lost writes"
     LOST_OLD_DATA = "lost old data"
-    """It was stored before the trial began."""
+    """The lost data was stored before the trial began."""
     WRONG_DATA = "wrong data"
     SPREAD = "spread"
     CRASH = "crash"
@@ -74,22 +77,22 @@ class ReportContext:
     """What the record of a trial's data depends on, apart from its history."""
 
     zero: float
-    """The time from which those in the record count."""
+    """The time from which the times in the record count."""
     outcome: Outcome | None = None
-    """Without the outcome of the trial, no promise has a verdict."""
+    """The trial's outcome. Without it, no promise has a verdict."""
     counted: set[int] = field(default_factory=set)
-    """The events of the intact writes of earlier trials. It gets those of this one."""
+    """The events of the intact writes of earlier trials. This trial's are added to them."""
 
 
 class DataFindings(ABC):
     """What became of the data of one workload, in each store that had it."""
 
     checker: ClassVar[str]
-    """Its name in a record's `decided_by`."""
+    """The checker's name, as it appears in a record's `decided_by`."""
     workload: ClassVar[str | None] = None
-    """The name of its workload; see `Workload`."""
+    """The name of the checked workload; see `Workload`."""
     needs: ClassVar[str] = "a store with keys"
-    """What a trial must have for its promises."""
+    """What a trial needs before this checker's promises can be judged."""
     promises: ClassVar[Collection[Promise]] = ()
 
     def __init__(self, history: TrialHistory) -> None:
@@ -102,7 +105,7 @@ class DataFindings(ABC):
 
     @property
     def has_checked(self) -> bool:
-        """Whether the history has any of its data."""
+        """Whether the history has any data for this checker."""
         return bool(self.layouts)
 
     @property
@@ -112,22 +115,22 @@ class DataFindings(ABC):
 
     @abstractmethod
     def find_risks_by_store(self) -> Iterable[tuple[StoreLayout, Risk]]:
-        """Return the kinds of that harm, each with its store."""
+        """Return the kinds of harm to this workload's data, each with its store."""
 
     def find_risks(self) -> list[Risk]:
-        """Return the kinds of that harm."""
+        """Return the kinds of harm to this workload's data."""
         return [risk for _, risk in self.find_risks_by_store()]
 
     def summarize(self, risk: Risk) -> str:
-        """Return a clause for one of these kinds, if the usual one would mislead."""
+        """Return a clause that summarizes one kind of harm, if the usual one would mislead."""
         return ""
 
     def wrong_nodes(self) -> Iterable[str]:
-        """Return the nodes on which it has shown, as far as that is known."""
+        """Return the nodes on which harm has shown, as far as they are known."""
         return ()
 
     def count_copies(self) -> int:
-        """Return through how many nodes the same data was compared, at most."""
+        """Return the largest number of nodes through which the same data was compared."""
         return 0
 
     @property
@@ -150,7 +153,7 @@ class DataFindings(ABC):
         """Return the nodes that could be read before the fault, and not in the audit."""
 
     def describe_unseen_returns(self) -> Iterable[str]:
-        """Describe those of them for whose return nothing else can vouch."""
+        """Describe the unreadable nodes whose return no other probe can confirm."""
         return ()
 
     def describe_stalls(self) -> Iterable[str]:
@@ -179,12 +182,12 @@ class DataFindings(ABC):
 
     @abstractmethod
     def require(self, promise: Promise) -> None:
-        """Raise TrialFailed if one of its `promises` was broken, and InvalidTrial if unknown."""
+        """Raise TrialFailed if a promise was broken, and InvalidTrial if that is unknown."""
 
     def needs_longer_fault(self) -> bool:
-        """Return whether holding the active faults would give its promises a verdict."""
+        """Return whether holding the active faults longer would give the promises a verdict."""
         return False
 
     @abstractmethod
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """Return the record for reports, with the members that are about this workload."""
+        """Return the report's record of the data, with this workload's fields filled in."""

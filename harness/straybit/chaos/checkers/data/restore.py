@@ -42,7 +42,7 @@ class RestoreFindings(DataFindings):
 
     @cached_property
     def restores(self) -> list[Restore]:
-        """One for each store that was restored."""
+        """The restore of each store that had one."""
         return find_restores(self.history)
 
     @property
@@ -53,12 +53,15 @@ class RestoreFindings(DataFindings):
     @property
     @override
     def has_checked(self) -> bool:
-        """See DataFindings. A whole application may have no workload."""
+        """Whether the trial restored anything, even an application without a workload."""
         return self.history.has_restore
 
     @property
     def _of_stores(self) -> list[Restore]:
-        """The ledger requires the writes through an application, whatever else is back."""
+        """The restores of stores, without those of writes through an application.
+
+        The ledger requires the latter, whatever else is back.
+        """
         return [one for one in self.restores if not one.log.layout.is_application]
 
     @property
@@ -236,7 +239,7 @@ class RestoreFindings(DataFindings):
 
     @override
     def require(self, promise: Promise) -> None:
-        """See DataFindings. It has no promises."""
+        """Do nothing, since there are no promises about a restore."""
 
 
 def _describe_holes(restore: Restore) -> str:

@@ -38,7 +38,10 @@ from straybit.chaos.history.problems import Problem, sentences
 from straybit.journal.data_checks import DataCheck, IsolationCase, IsolationCheck
 
 _OF_A_LOSS = (Anomaly.LOST_APPEND, Anomaly.INCOMPATIBLE_ORDERS)
-"""A transaction may have read a write before that was lost."""
+"""The anomalies that a lost write can cause.
+
+A transaction may have read the write before it was lost.
+"""
 
 
 class _Checked(NamedTuple):
@@ -65,7 +68,10 @@ class TransactionFindings(DataFindings):
 
     @property
     def _stores(self) -> list[_Checked]:
-        """Each fetch gives the history a new log, so an equal one is unchanged even in a trial."""
+        """The checked transactions of each store.
+
+        Each fetch gives the history a new log, so the cache is safe even during a trial.
+        """
         history = self.history
         return _check_stores(FinishedLog(history.ended or 0.0, history.log, self.layouts))
 
@@ -74,7 +80,7 @@ class TransactionFindings(DataFindings):
     @property
     @override
     def harm(self) -> list[str]:
-        """See DataFindings. The worst case is told in full."""
+        """A description of each store's forbidden anomalies, with the worst case in full."""
         lines = []
         for store in self._stores:
             if store.forbidden:
@@ -117,7 +123,10 @@ class TransactionFindings(DataFindings):
     @property
     @override
     def doubt(self) -> str:
-        """See DataFindings. A round of a storm may be short, and has other things to check."""
+        """Why isolation could not be judged, or an empty string.
+
+        A storm has no such doubt: its rounds may be short, and have other things to check.
+        """
         alone = (store for store in self._stores if not store.layout.is_in_storm)
         return next(filter(None, map(self._describe_doubt, alone)), "")
 
@@ -138,7 +147,7 @@ class TransactionFindings(DataFindings):
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """See DataFindings. The usual workload reports a node that cannot be read at all."""
+        """Return nothing, since the usual workload reports a node that cannot be read."""
         return []
 
     @override
@@ -214,7 +223,10 @@ class TransactionFindings(DataFindings):
 
     @override
     def needs_longer_fault(self) -> bool:
-        """See DataFindings. A fault may keep the store from committing anything."""
+        """Return whether there were too few conflicts so far to judge isolation.
+
+        That is never so with an outage, which may keep the store from committing anything.
+        """
         if any(period.is_outage for period in self.history.periods):
             return False
         alone = [one for one in _with_isolation(self.layouts) if not one.is_in_storm]

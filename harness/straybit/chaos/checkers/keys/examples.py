@@ -23,7 +23,7 @@ from straybit.journal.data_checks import (
 from straybit.outcome import Outcome
 
 MAX_VIOLATIONS = 7
-"""Enough for each kind of harm to one store, and each promise."""
+"""How many violations are kept: enough for each kind of harm to a store, and each promise."""
 MAX_FAULTS = 3
 """How many faults are drawn above the operations of a violation."""
 
@@ -51,7 +51,10 @@ def check_hot_keys(history: TrialHistory, outcome: Outcome | None, *, zero: floa
 
 
 def _withhold(promise: PromiseFindings, outcome: Outcome | None) -> PromiseFindings:
-    """Withdraw a verdict that the trial does not support. A violation needs no valid fault."""
+    """Withdraw a promise's verdict if the trial does not support it.
+
+    A violation needs no valid fault.
+    """
     if outcome is None:
         reason = "the trial ended before it was judged"
     elif outcome is Outcome.INVALID and promise.verdict is not PromiseVerdict.BROKEN:

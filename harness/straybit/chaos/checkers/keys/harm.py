@@ -47,7 +47,7 @@ class Harm(StrEnum):
 
 @dataclass
 class KeyFindings:
-    """What the audit so far says about the keys of one store."""
+    """The findings about one store's hot keys, from the audit so far."""
 
     store: HotKeyLog
     harm: dict[Harm, list[Violation]] = field(default_factory=dict)
@@ -59,7 +59,7 @@ class KeyFindings:
     errors: dict[str, str] = field(default_factory=dict)
     """The last error of each node that has not shown every key."""
     stale: list[Violation] = field(default_factory=list)
-    """The last answers of nodes, if they had been replaced."""
+    """The last answers of nodes that returned an outdated value."""
     pending: dict[str, list[str]] = field(default_factory=dict)
     """The keys that each node has yet to show."""
     is_waiting: bool = False
@@ -83,7 +83,10 @@ class KeyFindings:
         ]
 
     def _describe_late_reads(self, key: str) -> str:
-        """One example would suggest that a write is gone, even if only some copies lack it."""
+        """Return a clause on how many late reads of a key were wrong, if only some were.
+
+        One example would suggest that a write is gone, even if only some copies lack it.
+        """
         log = self.store.keys[key]
         overdue_from = self.store.layout.overdue_from or math.inf
         late = [read for read in log.gets if read.invoked > overdue_from]
@@ -116,7 +119,7 @@ class KeyFindings:
 
 
 def describe_intact(stores: Sequence[KeyFindings]) -> str:
-    """Say how many keys were checked, after how many operations."""
+    """Describe how many hot keys are intact, and after how many operations."""
     intact = sum(keys.intact for keys in stores)
     if not intact:
         return "no hot key was read back"
@@ -213,7 +216,7 @@ class _KeyAudit:
         return None
 
     def _find_return(self) -> tuple[Operation, ...]:
-        """Return three late reads in a row, of which only the outer ones agree."""
+        """Return three late reads that show a value going and coming back, if there are any."""
         may_vanish_again = any(
             isinstance(write.request, Delete) and write.status is Status.UNKNOWN
             for write in self._log.writes

@@ -31,7 +31,7 @@ from straybit.chaos.history.operations import Get, Operation, PutIf, Status
 
 MAX_STEPS = 100_000
 MAX_STEPS_PER_OPERATION = 50
-"""The search for one key ends after both of these together."""
+"""The steps that the search for one key may take per operation, on top of `MAX_STEPS`."""
 
 
 class SearchLimitError(Exception):
@@ -40,7 +40,7 @@ class SearchLimitError(Exception):
 
 class _Special(Enum):
     ANY = auto()
-    """What an unconditional write expects."""
+    """The value that an unconditional write expects."""
     UNSEEN = auto()
     """Any value that nothing has found or expected."""
 
@@ -54,14 +54,17 @@ class _Write(NamedTuple):
 
 
 class _Check(NamedTuple):
-    """The key has this value, or, with `is_equal=False`, any other."""
+    """A condition that the key has this value, or with `is_equal=False` any other."""
 
     value: _Value
     is_equal: bool
 
 
 class _World(NamedTuple):
-    """`done` and `used` are sets of bits, for the running operations and the spare writes."""
+    """One possible state of a key during the search.
+
+    `done` and `used` are sets of bits, for the running operations and the spare writes.
+    """
 
     value: _Value
     done: int
@@ -69,7 +72,7 @@ class _World(NamedTuple):
 
 
 def find_impasse(operations: Sequence[Operation]) -> Operation | None:
-    """Return the first operation to end that no order explains, or None if there is an order.
+    """Return the first operation that no linear order explains, or None if an order exists.
 
     The operations are the writes and Gets of one key. Raises SearchLimitError.
     """
@@ -95,7 +98,7 @@ def find_impasse(operations: Sequence[Operation]) -> Operation | None:
 
 
 def _effects_of(operations: Sequence[Operation]) -> dict[int, _Write | _Check]:
-    """Return what each operation does, by position, unless it can explain or prove nothing."""
+    """Return the effect of each operation by its position, omitting irrelevant ones."""
     seen = {None, *(operation.result for operation in operations)}
     seen.update(one.request.expected for one in operations if isinstance(one.request, PutIf))
     effects: dict[int, _Write | _Check] = {}
@@ -129,7 +132,7 @@ class _Search:
         self._spare_count += 1
 
     def begin(self, effect: _Write | _Check, *, ends: int) -> int:
-        """Return the bit that stands for an operation until its end."""
+        """Start tracking an operation, and return the bit that stands for it until it ends."""
         bit = _lowest_bit(~self._running)
         self._running |= bit
         if isinstance(effect, _Write):

@@ -33,7 +33,7 @@ class KeyLog:
         self._expires_at = expires_at
 
     def add(self, operation: Operation) -> None:
-        """Add the operation that began next."""
+        """Add an operation. Operations must be added in the order in which they began."""
         request = operation.request
         if not isinstance(request, Get | List):
             self.writes.append(operation)
@@ -68,7 +68,10 @@ class KeyLog:
 
 
 class HotKeyLog:
-    """The keys of one store. A listing is one read of each key, and not a snapshot."""
+    """The operations on each hot key of one store.
+
+    A listing is one read of each key, and not a snapshot.
+    """
 
     def __init__(self, layout: StoreLayout, log: Iterable[Operation]) -> None:
         self.layout = layout

@@ -39,7 +39,10 @@ _LISTINGS: _Reads = attrgetter("listings")
 
 @dataclass(frozen=True)
 class PromiseFindings:
-    """The verdict on one promise. `reason` continues it, as in `held` `in 212 reads`."""
+    """The verdict on one promise.
+
+    `reason` continues the verdict's sentence, as `in 212 reads` does after `held`.
+    """
 
     name: str
     verdict: PromiseVerdict
@@ -59,7 +62,7 @@ def check_promises(history: TrialHistory) -> list[PromiseFindings]:
 
 
 def check_fresh_reads(history: TrialHistory) -> PromiseFindings:
-    """No read misses a write or a delete that was acknowledged before it began."""
+    """Check that no read misses a write or delete that was acknowledged before it began."""
     promise = _Promise("fresh reads", history)
     if stale := _find_stale(promise.keys, _GETS):
         return promise.broken(stale, len(stale))
@@ -70,7 +73,7 @@ def check_fresh_reads(history: TrialHistory) -> PromiseFindings:
 
 
 def check_fresh_listings(history: TrialHistory) -> PromiseFindings:
-    """The same holds for each key in a listing."""
+    """Check that no listing misses a write or delete that was acknowledged before it began."""
     promise = _Promise("fresh listings", history)
     if stale := _find_stale(promise.keys, _LISTINGS):
         return promise.broken(stale, len(stale))
@@ -85,7 +88,7 @@ def check_fresh_listings(history: TrialHistory) -> PromiseFindings:
 
 
 def check_linearizability(history: TrialHistory) -> PromiseFindings:
-    """Each read and write of a key takes effect at one moment while it runs."""
+    """Check that each read and write of a key takes effect at one moment while it runs."""
     promise = _Promise("linearizability", history)
     violations = _find_stale(promise.keys, _gets_and_conditions)
     explained = {violation.log for violation in violations}
@@ -113,7 +116,7 @@ def check_linearizability(history: TrialHistory) -> PromiseFindings:
 
 
 def needs_more_reads(history: TrialHistory) -> bool:
-    """Return whether stores take writes during a lasting fault, but too few reads could tell."""
+    """Return whether a fault should last longer, to get enough reads to judge freshness."""
     began = [period.applied for period in history.faults if period.ended is None]
     if not began or not history.layouts_of(DataModel.MIXED):
         return False
@@ -152,7 +155,7 @@ def _find_stale(keys: Iterable[KeyLog], reads_of: _Reads) -> list[Violation]:
 
 
 class _Promise:
-    """Words the verdicts on one promise."""
+    """A builder of the verdicts on one promise."""
 
     def __init__(self, name: str, history: TrialHistory) -> None:
         self._name = name
@@ -170,12 +173,12 @@ class _Promise:
         return PromiseFindings(self._name, PromiseVerdict.BROKEN, reason, (example, *others))
 
     def has_same_clients(self, store: StoreLog) -> bool:
-        """Return whether the keys that are written once are read as the hot ones are."""
+        """Return whether a store's write-once keys are read by the same clients as hot keys."""
         names = {hot.layout.name for hot in self.stores}
         return store.layout.name in names and not store.layout.reads_own_copies
 
     def broken_by_new_key(self) -> PromiseFindings | None:
-        """Look at the keys that are written once, if the same clients read them."""
+        """Return a broken verdict if the same clients had a stale read of a write-once key."""
         for store in store_logs(self._history):
             if self.has_same_clients(store) and (stale := stale_reads(store)):
                 read = stale[0]
@@ -190,7 +193,10 @@ class _Promise:
         return PromiseFindings(self._name, PromiseVerdict.UNCHECKED, reason)
 
     def held(self, reads_of: _Reads, noun: str, remark: str = "") -> PromiseFindings:
-        """Return that it held, if no write was lost and enough reads could have broken it."""
+        """Return the verdict that the promise held, or that there is too little evidence.
+
+        It held if no write was lost, and enough reads could have broken it.
+        """
         if self._has_lost_other_keys():
             return self.unchecked("the same nodes lost writes to other keys")
         advice = "hold the trial for longer, with trial.watch"
@@ -219,7 +225,7 @@ _Span = tuple[float, float]
 
 
 def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
-    """Return the times of the faults.
+    """Return the periods in which reads can show the effects of the faults.
 
     If a fault made every read fail, or cannot be held, its effects can only show after it.
     """
@@ -235,7 +241,7 @@ def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
 
 
 def _telling_reads(store: HotKeyLog, reads_of: _Reads, spans: Sequence[_Span]) -> list[Operation]:
-    """Return the reads that had to show a write from their own span."""
+    """Return the reads that had to show a write made in the same fault period."""
     telling = {}
     for log, (since, until) in itertools.product(store.keys.values(), spans):
         ends = (write.completed for write in log.writes if write.is_ok and write.began >= since)
@@ -249,7 +255,7 @@ def _telling_reads(store: HotKeyLog, reads_of: _Reads, spans: Sequence[_Span]) -
 def _unasked_nodes(
     store: HotKeyLog, telling: Iterable[Operation], spans: Sequence[_Span]
 ) -> list[str]:
-    """Return the nodes that have neither answered a telling read, nor refused to answer."""
+    """Return the nodes that neither answered a read that could be stale, nor refused one."""
     asked = {read.node for read in telling}
     for log in store.keys.values():
         for read in (*log.unanswered, *log.gets):

@@ -1,4 +1,4 @@
-"""The few operations that prove a violation, and the sentence that tells it."""
+"""The few operations that prove a violation, and the sentence that describes it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Violation:
 
     @property
     def key(self) -> str:
-        """The key."""
+        """The key on which the operations ran."""
         return self.log.key
 
     def phrases(self, zero: float) -> list[Phrases]:
@@ -35,13 +35,13 @@ class Violation:
         return [Phrases(self.log, operation, zero, decimals) for operation in self.operations]
 
     def sentence(self, zero: float) -> str:
-        """Return the sentence, without a full stop."""
+        """Return the sentence that describes the violation, without a full stop."""
         return self.template.format(*self.phrases(zero))
 
 
 @dataclass(frozen=True)
 class Phrases:
-    """The words for one operation."""
+    """The phrases that describe one operation in the sentence of a violation."""
 
     log: KeyLog
     operation: Operation
@@ -63,7 +63,7 @@ class Phrases:
 
     @property
     def result(self) -> str:
-        """How it ended, such as `found v7`."""
+        """How the operation ended, such as `found v7`."""
         if isinstance(self.operation.request, Get | List):
             return f"found {self.log.value_seen(self.operation) or 'nothing'}"
         return {
@@ -75,7 +75,7 @@ class Phrases:
 
     @property
     def at(self) -> str:
-        """When it ended."""
+        """When the operation ended, such as `at 1.5 s`."""
         seconds = round(self.operation.ended - self.zero, self.decimals)
         time = f"{abs(seconds):.{self.decimals}f} s"
         return f"at {time}" if seconds >= 0 else f"{time} before the trial"
@@ -92,7 +92,7 @@ def _decimals_to_tell_apart(times: set[float]) -> int:
 
 
 def explain_read(log: KeyLog, read: Operation) -> Violation:
-    """Explain why what a read, a listing or a condition has found is not fresh."""
+    """Return the violation that explains why a read, listing or condition was stale."""
     value = log.value_seen(read)
     earlier = [write for write in log.writes if write.invoked < read.completed]
     attempts = [write for write in earlier if value_written(write) == value]
@@ -116,7 +116,7 @@ def is_about_delete(stale: Violation) -> bool:
 
 
 def explain_in_order(log: KeyLog, opening: str, operations: Iterable[Operation]) -> Violation:
-    """Name some operations in the order of their ends."""
+    """Return a violation whose sentence lists operations in the order of their ends."""
     in_order = tuple(sorted(operations, key=attrgetter("completed")))
     *others, last = (f"{{{position}}}" for position in range(len(in_order)))
     listed = f"{', '.join(others)}, and {last}" if others else last

@@ -51,7 +51,10 @@ def _is_illegal(operations: Sequence[Operation]) -> bool:
 
 
 def _with_sources(log: KeyLog, proof: Sequence[Operation]) -> list[Operation]:
-    """Add the writes that were read. Leave out those that only had to be over by then."""
+    """Return the operations of a proof, with the writes whose values they read.
+
+    Writes that only had to be over by then are left out.
+    """
     observers = [one for one in proof if isinstance(one.request, Get | PutIf)]
     found = {one.result for one in observers} - {None}
     since = min(one.invoked for one in observers)

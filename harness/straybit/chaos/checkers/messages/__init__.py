@@ -1,1 +1,1 @@
-"""The checkers of logs and queues: what each of them has lost, and what else it has kept to."""
+"""The checkers of logs and queues: lost messages, duplicates and order."""

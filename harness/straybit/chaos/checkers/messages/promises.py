@@ -1,4 +1,7 @@
-"""What only some brokers promise. Both promises go by offsets, and never by deliveries."""
+"""Check the promises that only some brokers make: no duplicates, and order.
+
+Both promises go by offsets, and never by deliveries.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +72,10 @@ def _find_duplicates(topic: TopicFindings) -> Iterator[str]:
 
 
 def _find_inversions(topic: TopicFindings) -> Iterator[str]:
-    """Judge each copy alone, and a duplicate by its first offset."""
+    """Yield a line for each message that is stored out of order.
+
+    Each copy is judged alone, and a duplicate by its first offset.
+    """
     by_producer = defaultdict(list)
     for send in topic.sends:
         if send.is_ok:
@@ -83,7 +89,10 @@ def _find_inversions(topic: TopicFindings) -> Iterator[str]:
 
 
 def _overtakers(sends: Sequence[Operation], places: dict[str, Place]) -> Iterator[tuple[str, str]]:
-    """Two sends have an order only if one was acknowledged before the other began."""
+    """Yield the key and a sentence for each message stored before one sent earlier.
+
+    Two sends have an order only if one was acknowledged before the other began.
+    """
 
     def stored(send: Operation) -> list[tuple[Place, str]]:
         return [(places[one.key], one.key) for one in send.messages if one.key in places]

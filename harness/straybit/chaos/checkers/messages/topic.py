@@ -63,7 +63,7 @@ class TopicFindings:
 
     @cached_property
     def delivered(self) -> set[str]:
-        """What some consumer has got."""
+        """The keys of the messages that some consumer has received."""
         return {message.key for delivery in self.deliveries for message in delivery.messages}
 
     @property
@@ -103,7 +103,7 @@ class TopicFindings:
 
     @property
     def unreadable(self) -> dict[str, str]:
-        """The error of each other node that the audit has asked."""
+        """The error of each node whose log the audit could not read to its end."""
         return {
             node: pages[-1].error or "its end was not reached"
             for node, pages in self._readings.items()
@@ -125,7 +125,7 @@ class TopicFindings:
         return first
 
     def placed(self) -> Iterator[tuple[Place, LoggedMessage]]:
-        """Yield those of the `sightings` that have an offset, and were sent."""
+        """Yield the place of each seen message that has an offset and was really sent."""
         for message in self.sightings:
             if message.offset is not None and message.key in self.sent:
                 yield (message.partition, message.offset), message
@@ -134,7 +134,7 @@ class TopicFindings:
 
     @cached_property
     def strays(self) -> dict[str, list[Operation]]:
-        """The operations that have returned each value that nobody sent."""
+        """For each value that nobody sent, the operations that returned it."""
         strays = defaultdict(list)
         for operation in (*self.deliveries, *self.pages):
             for message in operation.messages:
@@ -144,7 +144,7 @@ class TopicFindings:
 
     @cached_property
     def conflicts(self) -> dict[Place, tuple[LoggedMessage, LoggedMessage]]:
-        """Two values for each offset that has had several."""
+        """Two conflicting messages for each offset that has held different values."""
         first: dict[Place, LoggedMessage] = {}
         conflicts = {}
         for place, message in self.placed():
@@ -154,14 +154,17 @@ class TopicFindings:
 
     @cached_property
     def changed(self) -> set[str]:
-        """The keys in whose place a stray has appeared. They do not also count as missing."""
+        """The keys at whose offset a value appeared that nobody sent.
+
+        They do not also count as missing.
+        """
         strays = (one for one in self.sightings if one.key in self.strays)
         places = {(one.partition, one.offset) for one in strays if one.offset is not None}
         return {key for key, one in self.owed.items() if (one.partition, one.offset) in places}
 
     @cached_property
     def missing(self) -> dict[str, set[str]]:
-        """The owed keys that each copy lacks, if it lacks any."""
+        """The keys of the acknowledged messages that each copy lacks, if it lacks any."""
         by_node = {}
         for node, messages in self.copies.items():
             if keys := self.owed.keys() - {one.key for one in messages} - self.changed:
@@ -170,14 +173,14 @@ class TopicFindings:
 
     @cached_property
     def gone(self) -> set[str]:
-        """The owed keys that no copy has."""
+        """The keys of the acknowledged messages that no copy has."""
         if not self.copies or self.missing.keys() != self.copies.keys():
             return set()
         return set.intersection(*self.missing.values())
 
     @cached_property
     def undelivered(self) -> set[str]:
-        """The owed keys that no consumer has got in time, unless other harm explains that."""
+        """The acknowledged keys that no consumer got in time, unless other harm explains that."""
         batches = (messages for request, messages in self._due() if not request.was_delivered)
         keys = {message.key for messages in batches for message in messages}
         keys -= self.gone | self.changed
@@ -196,12 +199,12 @@ class TopicFindings:
 
     @cached_property
     def lost(self) -> set[str]:
-        """All owed keys that have come to harm."""
+        """The keys of all acknowledged messages that were dropped, changed or are missing."""
         return self.dropped.union(self.changed, *self.missing.values())
 
     @property
     def intact(self) -> set[str]:
-        """The owed keys that consumers have got, and that each copy of a log still has."""
+        """The acknowledged keys that consumers received, and that each copy of a log still has."""
         if not (self.copies or self.layout.is_queue):
             return set()
         return (self.owed.keys() & self.delivered) - self.lost
@@ -215,7 +218,7 @@ class TopicFindings:
         return sorted(nodes)
 
     def may_catch_up(self, node: str) -> bool:
-        """Return whether a copy may still get something that it lacks.
+        """Return whether a node's copy of the log may still get the messages that it lacks.
 
         That is ruled out once it goes on with later messages, if no other copy has that either,
         or if replicas only ever append.

@@ -1,4 +1,4 @@
-"""The sentences about one topic."""
+"""Sentences that describe what became of the messages of one topic."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
     """Yield a line for each rule that the broker has broken."""
 
     def origin(keys: Collection[str]) -> str:
-        """Name a lost message, which need not be the first of its batch."""
+        """Describe where and when lost messages were sent, and name one of them.
+
+        That one need not be the first of its batch.
+        """
         sends = (replace(topic.sent[key], request=Send(key)) for key in sorted(keys))
         return describe_origin(sends, fault_at)
 
@@ -57,7 +60,7 @@ def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
 
 
 def describe_unread(topic: TopicFindings) -> Iterator[str]:
-    """Yield a line for the messages that may still exist, but could not be had."""
+    """Yield a line for the messages that may still exist, but could not be read."""
     yield from describe_stuck_consumers(topic)
     if topic.unreadable and not topic.copies:
         yield f"the log cannot be read to its end: {next(iter(topic.unreadable.values()))}"
@@ -87,7 +90,7 @@ def describe_bypassed(topic: TopicFindings) -> Iterator[str]:
 
 
 def describe_intact(topic: TopicFindings) -> str:
-    """Say what was checked, and whose copies were read."""
+    """Describe how many messages are intact, and whose copies were read."""
     if not (count := len(topic.intact)):
         return "no data was checked: nothing was read back"
     line = f"{count_of(count, 'acknowledged message')} reached a consumer"

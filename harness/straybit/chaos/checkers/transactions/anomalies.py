@@ -1,4 +1,4 @@
-"""The anomalies, and what proves one."""
+"""The anomalies of transaction isolation, and the cases that prove them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from straybit.chaos.history.operations import Operation
 
 
 class Anomaly(Enum):
-    """Each has its usual name, a formal one, and the weakest guarantee that rules it out."""
+    """A violation of transaction isolation.
+
+    Each has a usual name, a formal name, and the weakest guarantee that rules it out.
+    """
 
     LOST_APPEND = "a lost write", "", Guarantee.NO_DIRTY_WRITES
     INVENTED_VALUE = "a value that nobody wrote", "", Guarantee.NO_DIRTY_WRITES
@@ -41,11 +44,11 @@ class Link(IntEnum):
     """Why one transaction comes before another. If there are several reasons, the lowest counts."""
 
     WRITE_WRITE = 0
-    """The other has appended after it."""
+    """The later transaction appended to a list after the earlier one."""
     WRITE_READ = 1
-    """The other has read its value."""
+    """The later transaction read the earlier one's value."""
     READ_WRITE = 2
-    """It has not seen the other's value."""
+    """The earlier transaction did not see the later one's value."""
 
 
 class Dependency(NamedTuple):
@@ -71,7 +74,7 @@ class Case:
 
     @property
     def size(self) -> tuple[int, int]:
-        """A case with a smaller one is easier to read."""
+        """The numbers of transactions and steps. A smaller case is easier to read."""
         return len(self.transactions), sum(len(one.steps) for one in self.transactions)
 
 
@@ -82,7 +85,7 @@ class Cases:
         self.smallest: dict[Anomaly, Case] = {}
 
     def add(self, case: Case) -> None:
-        """Keep a case, unless there is one that is no larger."""
+        """Keep a case if it is the smallest of its anomaly so far."""
         known = self.smallest.get(case.anomaly)
         if known is None or case.size < known.size:
             self.smallest[case.anomaly] = case

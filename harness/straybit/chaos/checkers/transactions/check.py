@@ -21,9 +21,10 @@ MIN_CONFLICTS = 30
 
 @dataclass(frozen=True, kw_only=True)
 class Contention:
-    """A *conflict* is a commit that ran beside another transaction, which wrote one of its lists.
+    """Counts of how much the transactions competed with each other.
 
-    That other one may have been aborted, as a store that keeps its promise often has to.
+    A *conflict* is a commit that ran beside another transaction which wrote one of its lists. That
+    other one may have been aborted, as a store that keeps its promise often must do.
     """
 
     commits: int = 0
@@ -45,14 +46,17 @@ class Contention:
 
 @dataclass(frozen=True, kw_only=True)
 class IsolationFindings:
-    """`cases` has the smallest one of each anomaly, the worst first."""
+    """The result of checking one store's transactions.
+
+    `cases` has the smallest case of each anomaly, the worst first.
+    """
 
     contention: Contention = Contention()
     cases: Sequence[Case] = ()
     lacking: Mapping[str, int] = field(default_factory=dict)
     """How many committed values each node lacked in the end."""
     unread: int = 0
-    """How many lists got no last read."""
+    """How many lists the audit could not read."""
     doubt: str = ""
 
     def ruled_out_by(self, guarantee: Guarantee) -> list[Case]:
@@ -61,7 +65,10 @@ class IsolationFindings:
 
 
 def check_transactions(log: Sequence[Operation]) -> IsolationFindings:
-    """Return the anomalies of a log that is in the order of its beginnings, in linear time."""
+    """Return the anomalies in a log of transactions, in linear time.
+
+    The log must be in the order in which the transactions began.
+    """
     if len(log) > MAX_TRANSACTIONS:
         return IsolationFindings(
             doubt=f"there were {len(log):,} transactions, and the limit is {MAX_TRANSACTIONS:,}"
@@ -86,7 +93,10 @@ def check_transactions(log: Sequence[Operation]) -> IsolationFindings:
 
 
 def measure_contention(log: Iterable[Operation]) -> Contention:
-    """Count in one pass. A replica runs only reads, so its transactions prove no isolation."""
+    """Count the commits, aborts and conflicts in a log.
+
+    A replica runs only reads, so its transactions prove no isolation and are left out.
+    """
     commits = aborts = conflicts = 0
     written_until: dict[int, int] = defaultdict(int)
     for one in log:

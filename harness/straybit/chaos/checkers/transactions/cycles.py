@@ -22,12 +22,12 @@ from straybit.chaos.checkers.transactions.graph import Graph
 
 MAX_STARTS = 1_000
 MAX_VISITS = 60
-"""The search for examples tries this many steps of each shape, and visits this many states each."""
+"""How many states one search for an example visits; `MAX_STARTS` limits the searches."""
 
 
 @dataclass(frozen=True)
 class _Shape:
-    """Cycles with a step of the kind `start`, and others of no higher kind than `highest`."""
+    """A kind of cycle: one step of the kind `start`, and others no higher than `highest`."""
 
     start: Link
     highest: Link
@@ -79,7 +79,10 @@ def _find_examples(graph: Graph, shape: _Shape, among: Collection[int]) -> Itera
 
 
 def _first_steps(graph: Graph, shape: _Shape, states: set[int]) -> Iterator[tuple[int, int]]:
-    """Each step inside a component is part of some cycle."""
+    """Yield the steps inside a component from which a cycle of this shape can start.
+
+    Each step inside a component is part of some cycle.
+    """
     for first in sorted(states):
         transaction, follows_unseen = divmod(first, 2)
         for later, (link, _) in () if follows_unseen else graph[transaction].items():
@@ -112,7 +115,10 @@ def _find_path(
 
 
 def _without_repeats(graph: Graph, walk: list[int]) -> list[int]:
-    """A walk that meets a transaction twice is two cycles, and one of them has its shape."""
+    """Reduce a closed walk to a cycle that meets no transaction twice.
+
+    A walk that meets one twice is two cycles, and one of them has the walk's shape.
+    """
     positions: dict[int, int] = {}
     for index, transaction in enumerate(walk):
         if (first := positions.setdefault(transaction, index)) != index:
@@ -140,7 +146,10 @@ def _name(graph: Graph, cycle: Sequence[int]) -> Anomaly:
 
 
 def _components(graph: Graph, shape: _Shape, roots: Iterable[int]) -> Iterator[set[int]]:
-    """Yield those with several states, by Gabow's path-based algorithm, without recursion."""
+    """Yield the strongly connected components that have several states.
+
+    This is Gabow's path-based algorithm, without recursion.
+    """
     depths: dict[int, int] = {}  # in `open_states`, or -1 once a state has its component
     open_states: list[int] = []
     boundaries: list[int] = []

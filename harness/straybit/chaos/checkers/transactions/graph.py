@@ -11,11 +11,14 @@ from straybit.chaos.checkers.transactions.lists import Lists, Values
 from straybit.chaos.history.operations import Operation
 
 Graph = dict[int, dict[int, Dependency]]
-"""The later transactions of each, all by the events with which they began."""
+"""The dependencies of each transaction on later ones, keyed by their starting events."""
 
 
 class GraphBuilder:
-    """Collects the `graph`. A lost update goes to the `cases` instead, since it has a name."""
+    """A builder of the graph of dependencies between transactions.
+
+    A lost update goes to the `cases` instead, since it is a named anomaly.
+    """
 
     def __init__(self, lists: Lists, orders: Mapping[int, Values], cases: Cases) -> None:
         self.graph: Graph = defaultdict(dict)
@@ -25,10 +28,10 @@ class GraphBuilder:
         lacking = itertools.chain.from_iterable(lists.lacking.values())
         self._lost = {lists.writers[key][value].invoked for key, value in lacking}
         self._unread: dict[int, list[Operation]] = {}
-        """For each list, the committed writers that come after all that any read has shown."""
+        """For each list, the committed writers whose values no read has shown."""
 
     def build(self) -> Graph:
-        """Return the graph."""
+        """Build and return the graph of dependencies."""
         for key in tuple(self._lists.writers):
             self._add_writes(key)
         for transaction in self._lists.transactions:
@@ -37,7 +40,10 @@ class GraphBuilder:
         return self.graph
 
     def _link(self, earlier: Operation, later: Operation, link: Link, key: int) -> None:
-        """A transaction that was lost has its own anomaly, and no place in any order."""
+        """Add a dependency between two transactions, unless either was lost.
+
+        A lost transaction has its own anomaly, and no place in any order.
+        """
         if earlier is later or earlier.invoked in self._lost or later.invoked in self._lost:
             return
         successors = self.graph[earlier.invoked]
@@ -54,7 +60,10 @@ class GraphBuilder:
             self._link(writers[order[-1]], writer, Link.WRITE_WRITE, key)
 
     def _add_reads(self, transaction: Operation) -> None:
-        """After its own append, a read only repeats the order of the writes."""
+        """Add the dependencies that a transaction's reads show.
+
+        A read after its own append only repeats the order of the writes, and is skipped.
+        """
         results = iter(transaction.lists)
         first_appends: dict[int, int] = {}
         latest: dict[int, Values] = {}
@@ -73,12 +82,18 @@ class GraphBuilder:
             self._add_unseen(transaction, key, len(values), first_appends.get(key))
 
     def _is_version(self, key: int, values: Values) -> bool:
-        """Any other read is an anomaly of its list."""
+        """Return whether a read shows a committed state of its list.
+
+        Any other read is an anomaly of that list.
+        """
         is_in_order = self._orders.get(key, ())[: len(values)] == values
         return is_in_order and not self._lists.is_intermediate(key, values)
 
     def _add_unseen(self, reader: Operation, key: int, count: int, own_value: int | None) -> None:
-        """`count` is how many values it has read, and `own_value` what it then appended."""
+        """Add the dependencies from a reader to the writers whose values it did not see.
+
+        `count` is how many values it read, and `own_value` what it then appended.
+        """
         order = self._orders.get(key, ())
         if count == len(order):
             for writer in self._unread.get(key, ()):

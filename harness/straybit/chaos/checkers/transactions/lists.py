@@ -21,7 +21,10 @@ class ListRead(NamedTuple):
 
 
 class Lists:
-    """The lists of a log. The reads of the audit are the *last* ones, and no transactions."""
+    """The lists that the transactions of a log read and append to.
+
+    The reads of the audit are called the *last* reads, and do not count as transactions.
+    """
 
     def __init__(self, log: Sequence[Operation]) -> None:
         self.transactions = [one for one in log if one.stage is not TrialStage.RECOVERY]
@@ -32,7 +35,7 @@ class Lists:
                 if value is not None:
                     self.writers[key][value] = transaction
         self.last_reads: dict[int, dict[str, ListRead]] = defaultdict(dict)
-        """For each list, the latest one through each node."""
+        """For each list, the audit's latest read through each node."""
         for audit in log:
             if audit.stage is TrialStage.RECOVERY:
                 for key, values in reads_of(audit):
@@ -62,7 +65,10 @@ class Lists:
         return {node: pairs for node, pairs in lacking.items() if pairs}
 
     def check(self, cases: Cases) -> dict[int, Values]:
-        """Add the anomalies, and return the order of each list. All its values were committed."""
+        """Add the anomalies of single lists to `cases`, and return each list's order of values.
+
+        All its values were committed.
+        """
         for node, pairs in self.lacking.items():
             for key, value in pairs:
                 transactions = self.last_reads[key][node].reader, self.writers[key][value]
@@ -133,7 +139,10 @@ def reads_of(transaction: Operation) -> Iterator[tuple[int, Values]]:
 
 
 def _find_order(key: int, reads: Sequence[ListRead], cases: Cases) -> Values:
-    """The last read decides. Only a transaction that ended after its start can have seen more."""
+    """Return the order of a list's values, and add a case for each read that disagrees.
+
+    The audit's read decides. Only a transaction that ended after that began can have seen more.
+    """
     last = [read for read in reads if read.reader.stage is TrialStage.RECOVERY]
     best = max(last or reads, key=lambda read: len(read.values))
     since = best.reader.invoked
