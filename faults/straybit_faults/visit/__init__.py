@@ -1,0 +1,1 @@
+"""A visit to an application: its requests, and the client that replays them in the visitor."""

@@ -1,0 +1,141 @@
+"""The two ways to use an application: a visit, and commands. Both store an id, and ask for it."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Protocol
+
+from straybit.backends import BackendError
+from straybit.targets.compose.description.visit_file import VisitFile
+from straybit_faults.visit.records import ID, NAME
+from straybit_faults.visit.session import Stop, VisitError
+from straybit_faults.visit.templates import placeholders_in
+
+Written = Mapping[str, str]
+"""What a write leaves for the read of its id."""
+
+
+class RequestError(BackendError):
+    """A request of a visit has failed."""
+
+    def __init__(self, message: str, stop: Stop) -> None:
+        super().__init__(message)
+        self.stop = stop
+
+
+class RequestTimeoutError(RequestError, TimeoutError):
+    """A request of a visit got no reply in time."""
+
+
+class ApplicationClient(ABC):
+    """Thread-safe. Its methods raise BackendError, or TimeoutError if they got no answer."""
+
+    edits = False
+    """Whether each write replaces the one before."""
+    has_login = False
+    """Whether `log_in` begins a new session."""
+    starts_processes = False
+    advice = ""
+    """What the user must check if no read shows a write."""
+
+    @property
+    @abstractmethod
+    def asks_for_one(self) -> bool:
+        """Whether a read depends on the id. Otherwise, it shows all."""
+
+    @property
+    @abstractmethod
+    def read_name(self) -> str:
+        """What messages call the read."""
+
+    @abstractmethod
+    def write(self, id: str) -> Written:
+        """Store an id. To return is to acknowledge it."""
+
+    @abstractmethod
+    def read(self, id: str, written: Written) -> str:
+        """Return the text that must have an id."""
+
+    def log_in(self) -> None:  # noqa: B027 - commands have no session
+        """Begin a new session."""
+
+
+class Replaying(Protocol):
+    """A `Replayer`, in this process or in the visitor."""
+
+    def log_in(self) -> None:
+        """Begin a new session."""
+
+    def write(self, id: str) -> dict[str, str]:
+        """Store an id."""
+
+    def write_logged_out(self, id: str) -> dict[str, str]:
+        """Try to store an id without a session."""
+
+    def read(self, id: str, written: Written) -> str:
+        """Return the last reply of `read`."""
+
+    def open_pages(self) -> None:
+        """Send the requests of `pages`."""
+
+
+class VisitClient(ApplicationClient):
+    """Follows the visit of a file. Its errors name the line of their request."""
+
+    advice = "The last reply of `read` must show {{ID}} once `write` has stored it."
+
+    def __init__(self, file: VisitFile, replayer: Replaying) -> None:
+        self.file = file
+        self._replayer = replayer
+        self.edits = file.visit.edits
+        self.has_login = bool(file.visit.login)
+
+    @property
+    def asks_for_one(self) -> bool:
+        """See ApplicationClient."""
+        visit = self.file.visit
+        of_write = {ID, NAME, *visit.invent}.union(*(request.take for request in visit.write))
+        texts = [text for one in visit.read for text in one.sent_templates()]
+        texts += [text for one in visit.read for text in one.reply_templates()]
+        used = {one.name for text in texts for one in placeholders_in(text)}
+        return not of_write.isdisjoint(used)
+
+    @property
+    def read_name(self) -> str:
+        """See ApplicationClient."""
+        return self.file.name_request("read", len(self.file.visit.read) - 1)
+
+    def log_in(self) -> None:
+        """See ApplicationClient."""
+        with self._naming_lines():
+            self._replayer.log_in()
+
+    def write(self, id: str) -> Written:
+        """See ApplicationClient."""
+        with self._naming_lines():
+            return self._replayer.write(id)
+
+    def write_logged_out(self, id: str) -> Written:
+        """Like `write`, as if the server had ended the session."""
+        with self._naming_lines():
+            return self._replayer.write_logged_out(id)
+
+    def read(self, id: str, written: Written) -> str:
+        """See ApplicationClient."""
+        with self._naming_lines():
+            return self._replayer.read(id, written)
+
+    def open_pages(self) -> None:
+        """Check the `pages` of the visit."""
+        with self._naming_lines():
+            self._replayer.open_pages()
+
+    @contextmanager
+    def _naming_lines(self) -> Iterator[None]:
+        try:
+            yield
+        except VisitError as error:
+            kind = RequestTimeoutError if error.stop.kind == "timeout" else RequestError
+            raise kind(self.file.describe(error.stop), error.stop) from None
