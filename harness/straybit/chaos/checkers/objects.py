@@ -61,7 +61,7 @@ class _Object:
             self.known_from = min(self.known_from, operation.completed)
 
     def stores_before(self, read: Operation) -> set[str]:
-        """Return the stores that were written to; none if the read cannot be judged."""
+        """Return the stores that got the object before a read; none if it cannot be judged."""
         if read.invoked < self.known_from:
             return set()
         return {store for store, first in self.stores.items() if first < read.invoked}

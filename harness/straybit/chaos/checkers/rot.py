@@ -59,7 +59,7 @@ class RotFindings:
 
     @cached_property
     def reached(self) -> dict[str, str]:
-        """The evidence for each healthy node that has the damage, and does not just forward it."""
+        """The evidence for each other node that stores the damage, and does not just forward it."""
         evidence = {}
         for read in self.rot.reads_without_node or ():
             if read.result in (ReadResult.WRONG, ReadResult.MISSING):

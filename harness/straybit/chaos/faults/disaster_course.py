@@ -27,7 +27,10 @@ AFTERMATH_S = 1.0
 
 
 class DisasterCourse:
-    """Also the `RestoreWitness`. In the end, the history and each layout have the `record`."""
+    """The steps of one disaster, from the backup to the restart after the restore.
+
+    This is also the `RestoreWitness`. In the end, the history and each layout have the `record`.
+    """
 
     run: BackupRun
     record: BackupRecord
@@ -49,14 +52,14 @@ class DisasterCourse:
         self._is_lost = self._is_restored = False
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:
-        """See `Fault.enter`."""
+        """Keep the trial's history and, for a whole application, its watches outside the stores."""
         self._history = history
         self._outside_stores = watches if self.drill.is_whole else []
 
     # -- the backup --------------------------------------------------------------------------------
 
     def back_up(self) -> None:
-        """Raises CommandError and UnsupportedError."""
+        """Take the backups under load. Raises CommandError and UnsupportedError."""
         self._stores = self._find_stores()
         writers = BackupFollower.among(self.workloads)
         applications = [one for one in writers if one.layout.is_application]
@@ -92,7 +95,7 @@ class DisasterCourse:
     # -- the loss ----------------------------------------------------------------------------------
 
     def _find_watches(self) -> Iterator[tuple[list[DataWatch], int]]:
-        """Yield each one whose data is lost, as its list and its place in there."""
+        """Yield the list and the index of each watch whose data the disaster erases."""
         names = {one.store.name for one in self._stores}
         for index, watch in enumerate(self.workloads.data_watches):
             if watch.store in names:
@@ -101,7 +104,10 @@ class DisasterCourse:
             yield self._outside_stores, index
 
     def lose(self) -> None:
-        """The workload then rests until the restore has ended, since it would get in its way."""
+        """Kill the nodes and erase their data, once.
+
+        The workload then rests until the restore has ended, since it would get in its way.
+        """
         if self._is_lost:
             return
         self._is_lost = True
@@ -119,7 +125,10 @@ class DisasterCourse:
     # -- the restore -------------------------------------------------------------------------------
 
     def restore(self) -> float:
-        """Return the seconds of the restart, which are no part of the restore."""
+        """Restore the data once, restart the services, and resume the workload.
+
+        Return the seconds of that restart, which are not part of the restore.
+        """
         if self._is_restored:
             return 0.0
         self._is_restored = True
@@ -140,7 +149,10 @@ class DisasterCourse:
         return restart_s
 
     def _restart_once_more(self) -> float:
-        """A server may only load its accounts, or an application its keys, when it starts."""
+        """Restart the services on the restored data, and return how long that took.
+
+        A server may only load its accounts, or an application its keys, when it starts.
+        """
         clock = self._site.clock
         if not self.drill.await_application():
             self.record.lacks_restart = True
@@ -161,7 +173,10 @@ class DisasterCourse:
         return lines
 
     def inspect_empty(self, nodes: Collection[str]) -> None:
-        """A script of the image's first start may create some of the user's data again."""
+        """Record what data the new, empty stores have before the restore.
+
+        A script of the image's first start may create some of the user's data again.
+        """
         for store in self._stores:
             if set(nodes).issuperset(store.store.nodes):
                 name = store.store.name
@@ -171,7 +186,7 @@ class DisasterCourse:
                 self._own_losses[name] = sum(watch.inspect_empty() for watch in watches)
 
     def inspect_restored(self, *, writer: str, file_count: int) -> None:
-        """See `RestoreWitness`."""
+        """Record the number of restored files, and compare the user's data at once."""
         self.record.restored_files = file_count
         for watches, index in self._find_watches():
             watches[index] = RestoredWatch(watches[index], writer)

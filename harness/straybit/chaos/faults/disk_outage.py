@@ -24,7 +24,7 @@ class DiskEvent(ABC):
 
     @property
     def written(self) -> Sequence[UniqueValues]:
-        """The data of each store."""
+        """The workload's data in each store."""
         return self.workloads.unique_values() if self.workloads else ()
 
     @abstractmethod
@@ -33,7 +33,10 @@ class DiskEvent(ABC):
 
 
 class DiskOutage(Fault):
-    """One node's part in an event. Each has its own, since each needs its own symptom."""
+    """One node's outage during an event on the disks of several nodes.
+
+    Each node gets its own fault, since each needs its own symptom.
+    """
 
     is_outage = halts = is_slow_to_apply = needs_trial = needs_preparation = True
 
@@ -52,7 +55,10 @@ class DiskOutage(Fault):
         self._event.workloads = workloads
 
     def apply(self) -> None:
-        """If this fails, the nodes stay down until the teardown has put their volumes back."""
+        """Make the event happen, unless another node's fault already has.
+
+        If this fails, the nodes stay down until the teardown has put their volumes back.
+        """
         if not self._event.has_happened:
             self._event.has_happened = True
             self._event.happen()

@@ -28,7 +28,7 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     host: str | Sequence[str] | None = None
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the faults of this `down` and `up`. Raises FlipIdError if they are impossible."""
         if self.host is None:
             change = site.maintenance.down_and_up(repr(self))
             return [ApplicationOutage(self, change, "`down` and `up`", is_race=True)]
@@ -43,7 +43,10 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
 
 class _Replaced(CleanStop):
-    """One node's part. Each has its own, since each needs its own symptom."""
+    """The replacement of one node's container.
+
+    Each node gets its own fault, since each needs its own symptom.
+    """
 
     needs_trial = needs_preparation = True
     _noun = "replacement"
@@ -67,7 +70,7 @@ class _Replaced(CleanStop):
         self._recreation.start()
 
     def is_superseded(self) -> bool:
-        """Only the revert creates what this fault is about."""
+        """Return False, since it is the revert that creates the new container."""
         return False
 
     def quote_log(self) -> str:

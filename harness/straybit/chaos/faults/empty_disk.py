@@ -32,7 +32,7 @@ class EmptyDisk(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return a fault for each node. Raises FlipIdError if the cluster cannot have them."""
         disks = site.disks.of_nodes(site.members(self.host), repr(self), halts=True)
         replacement = _Replacement(disks)
         return [_Emptied(replacement, node) for node in disks.nodes]
@@ -55,7 +55,7 @@ class _Replacement(DiskEvent):
 
 
 class _Holding:
-    """What one node had of the workload's data."""
+    """The workload's data that one node held before its disk was emptied."""
 
     def __init__(self, node: str, disks: NodeDisks, written: Sequence[UniqueValues]) -> None:
         self._node = node
@@ -67,7 +67,7 @@ class _Holding:
                 kept = unique.kept_keys()
                 self._shown[unique] = kept - unique.lacked_by(node, kept)
         self._elsewhere: set[str] = set()
-        """The keys that it lacked while another node showed them."""
+        """The keys that this node lacked while another node showed them."""
         self._in_files: set[str] = set()
         self._owed_to_files: set[str] = set()
         self._not_in_files: set[str] = set()
@@ -77,7 +77,10 @@ class _Holding:
         return self._disks.search(self._node, KEY_OR_VALUE_PATTERN)
 
     def search_files(self) -> None:
-        """Files may also have the remains of failed writes and of earlier runs."""
+        """Record which of the workload's live keys and values are in the node's files.
+
+        The files may also have the remains of failed writes and of earlier runs.
+        """
         live: set[str] = set()
         for unique in self._written:
             if unique not in self._shown:
@@ -92,7 +95,7 @@ class _Holding:
         return bool(self._disks.search(self._node, digits_of(queue.run)))
 
     def find_lack(self) -> list[Problem]:
-        """Return a problem if the node lacks some of it that it could get back."""
+        """Return a problem if the node still lacks data that it had, and could get back."""
         if not all(map(self._has_messages_of, self._queues)):
             sentence = f"{self._node} no longer stores the messages of the queue"
             return [Problem(ProblemKind.BEHIND, sentence, self._node)]
@@ -113,7 +116,10 @@ class _Holding:
         return [Problem(ProblemKind.BEHIND, sentence, self._node)]
 
     def _find_obtainable(self, unique: UniqueValues, lacked: set[str]) -> set[str]:
-        """A write that no node has is lost, which the audit judges. It delays no recovery."""
+        """Return the lacked keys that some other node still has.
+
+        A write that no node has is lost, which the audit judges. It delays no recovery.
+        """
         unknown = lacked - self._elsewhere
         for peer in unique.layout.readers:
             if unknown and peer != self._node:

@@ -23,24 +23,27 @@ MAX_PERIODS = 1_000
 
 
 class Fault(ABC):
-    """Something that goes wrong for a while, once, in one running system."""
+    """The base class of faults: something that goes wrong once in a running system."""
 
     name: str
     """The fault as a test writes it, such as `Pause(host='db')`, or the id of a flip."""
     kind = ""
-    """The name with which a test creates it, such as `Pause`. Binding a value sets this."""
+    """The name with which a test creates the fault, such as `Pause`. Binding a value sets this."""
     description = ""
     """The fault in a sentence, such as `the pause of db`. The default is its name."""
     services: tuple[str, ...] = ()
-    """The services that it hits. Damage in any other service has spread."""
+    """The services that the fault hits. Damage in any other service has spread."""
     links: tuple[str, ...] = ()
     """The links on which a trial must send traffic until there is a receipt."""
     is_disruptive = True
-    """Whether nodes may rightly see each other differently because of it."""
+    """Whether nodes may rightly see each other differently because of the fault."""
     is_outage = False
-    """Whether it takes `services` away. A recovery is only timed if a probe has noticed that."""
+    """Whether the fault takes `services` away.
+
+    A recovery is only timed if a probe has noticed that.
+    """
     halts = False
-    """Whether `services` do not run, so that a restart ends it."""
+    """Whether `services` stop running, so that a restart ends the fault."""
     is_crash = False
     """Whether `services` lose their memory without warning, so that the moment matters."""
     is_slow_to_apply = False
@@ -48,52 +51,55 @@ class Fault(ABC):
     is_race = False
     """Whether `services` start together, so that any may exit until its policy starts it again."""
     only_delays = False
-    """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
+    """Whether the fault only delays messages, so that nobody needs to read them."""
     is_control = False
-    """Whether it goes through every step, but changes nothing."""
+    """Whether the fault is a control, which goes through every step but changes nothing."""
     comes_last = False
-    """Whether a trial applies it at the end of its block, instead of at the beginning."""
+    """Whether a trial applies the fault at the end of its block, instead of at the beginning."""
     ends_at_once = False
-    """Whether a trial ends it right after it has begun, unless its step has a duration."""
+    """Whether a trial ends the fault right after it began, unless its step has a duration."""
     takes_turns = False
-    """Whether it is one of a series, in which each waits for the recovery from the one before."""
+    """Whether the fault is one of a series, each of which awaits the recovery from the last."""
     has_parts = False
-    """Whether it shares its name with the fault before it, of which it is a further part."""
+    """Whether the fault is a further part of the one before it, and shares its name."""
     changes_members = False
-    """Whether its service joins or leaves the cluster for good."""
+    """Whether the fault's service joins or leaves the cluster for good."""
     migrates = False
-    """Whether it starts other images or settings, which may move the data. Known when bound."""
+    """Whether the fault starts other images or settings, which may move the data.
+
+    This is known once the fault is bound.
+    """
     selects_messages = False
-    """Whether it is waiting for some message, which the workload must not send."""
+    """Whether the fault waits for a particular message, which the workload must not send."""
 
     needs_trial = False
-    """Whether only a trial can bring it to its receiver, and judge it."""
+    """Whether only a trial can deliver the fault to its receiver, and judge it."""
     needs_preparation = False
-    """Whether it cannot join a trial that is running, because `prepare` would come too late."""
+    """Whether the fault cannot join a running trial, because `prepare` would come too late."""
     flip: Flip | None = None
-    """What the proxy does for it, if it has an id that `straybit replay` accepts."""
+    """The flip that the proxy performs, if the fault has an id that `straybit replay` accepts."""
     damage: FileDamage | None = None
-    """The file that it damages. A trial leads the node to that damage."""
+    """The damage that the fault does to a file. A trial leads the node to that damage."""
     own_probe: HealthProbe | None = None
-    """Comes first in each round of the recovery, for what only this fault can know or do."""
+    """A probe of what only this fault knows, which runs first in each round of the recovery."""
     examiners: Sequence[Examiner] = ()
-    """Whom a trial asks for the causes of any harm. The first answer counts."""
+    """The examiners that a trial asks for the causes of any harm. The first answer counts."""
     uncounted_s: float = 0.0
-    """How much of its `revert` was a test of its own, and no part of the recovery."""
+    """The seconds of `revert` that were a test of their own, and not part of the recovery."""
     first_symptom: ProbeResult | None = None
-    """How the health probe of its service failed when it began."""
+    """The failure of the service's health probe right after the fault began."""
 
     def join(self, system: InstrumentedSystem, label: str) -> None:  # noqa: B027 - optional
-        """Become part of a trial on `system`. `label` is unique in the life of that system."""
+        """Attach the fault to a trial on `system`. `label` is unique in the life of that system."""
 
     def prepare(self) -> None:  # noqa: B027 - optional
-        """Do what must come before the workload, and before the check of the steady state."""
+        """Prepare the fault, before the workload starts and the steady state is checked."""
 
     def choose_victim(self) -> None:  # noqa: B027 - optional
         """Set `services` just before `apply`, if they depend on who leads by then."""
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:  # noqa: B027
-        """Get the trial's history, and its watches outside the stores, just before `aim`."""
+        """Receive the trial's history and its watches outside the stores, just before `aim`."""
 
     def aim(self, workloads: WorkloadSet) -> None:  # noqa: B027 - optional
         """Look at what the workload has stored, just before `apply`."""
@@ -118,9 +124,10 @@ class Fault(ABC):
         """
 
     def begin_revert(self) -> str | None:
-        """Do the part of `revert` that the budget of the recovery does not cover, if there is one.
+        """Do the first part of the revert, which the recovery's budget does not cover.
 
-        If there is, return how the system has made it fail, or an empty string.
+        Return None if there is no such part. Otherwise, return how the system made it fail, or an
+        empty string.
         """
         return None
 
@@ -133,7 +140,7 @@ class Fault(ABC):
         self.revert()
 
     def is_superseded(self) -> bool:
-        """Return whether the test has replaced its service, which leaves nothing to revert."""
+        """Return whether the test has replaced the fault's service, leaving nothing to revert."""
         return False
 
     def provoke(self, workloads: WorkloadSet | None) -> bool:
@@ -144,15 +151,15 @@ class Fault(ABC):
         """Before `revert`, wait until a node has met the fault, unless its receipt shows that."""
 
     def describe_effect(self) -> str:
-        """Return what it has done to a disk or a node, for the reason of the outcome."""
+        """Describe what the fault did to a disk or a node, for the reason of the outcome."""
         return ""
 
     def describe_halt(self) -> str:
-        """Return what it means for the plan that the system has not recovered from it."""
+        """Return a phrase on how the plan stopped, if the system did not recover from the fault."""
         return f"the plan stopped after {self.description}"
 
     def quote_log(self) -> str:
-        """Return the end of the log of a service that it has started, if that may tell why."""
+        """Return the end of the log of a service that the fault started, if it may show a cause."""
         return ""
 
     def explain_doubt(self) -> str:
@@ -160,12 +167,12 @@ class Fault(ABC):
         return ""
 
     def explain_miss(self) -> str:
-        """Return why there is no receipt."""
+        """Return why the fault has no receipt."""
         return f"{self.name} did not reach the system"
 
 
 def group_by_instant(faults: Iterable[Fault]) -> list[list[Fault]]:
-    """Group the neighbours that can begin at one instant, such as kills. The order stays."""
+    """Group adjacent faults that can begin at one instant, such as kills. The order stays."""
     groups: list[list[Fault]] = []
     for fault in faults:
         if groups and groups[-1][0].can_begin_with(fault):
@@ -196,7 +203,7 @@ class FaultLog:
         return self.apply_together([fault])[fault]
 
     def apply_together(self, faults: Sequence[Fault]) -> dict[Fault, FaultPeriod]:
-        """Begin one group of `group_by_instant`, and return the period of each."""
+        """Begin several faults at one instant, and return the period of each."""
         first, *others = faults
         if first.is_disruptive:
             self._before_change()
@@ -212,13 +219,13 @@ class FaultLog:
         return periods
 
     def mark_due(self, faults: Iterable[Fault]) -> None:
-        """Note that these only go on because straybit waits for evidence of them."""
+        """Record that these faults now last only because straybit waits for evidence of them."""
         for fault in filter(self.active.__contains__, faults):
             if self.active[fault].due is None:
                 self.active[fault].due = self._clock.now()
 
     def begin_reverts(self, faults: Iterable[Fault]) -> str:
-        """Call `begin_revert` of those that are active, and return the first failure, or ""."""
+        """Call `begin_revert` on each active fault, and return the first failure, or ""."""
         failures = []
         for fault in list(filter(self.active.__contains__, faults)):
             failure = fault.begin_revert()
@@ -277,7 +284,7 @@ class FaultLog:
             self.revert(fault)
 
     def selects_messages(self) -> bool:
-        """Return whether a request could take a fault that is meant for another one."""
+        """Return whether an active fault waits for a message, which any request might trigger."""
         return any(fault.selects_messages for fault in tuple(self.active))
 
     def cut_off(self) -> set[str]:

@@ -48,7 +48,10 @@ class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
             raise FlipIdError(f"rate must be a number from {MIN_RATE} to 1, not {self.rate!r}")
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return a fault for each link of the balancer.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """
         site.require_described([self.name])
         identity = None if site.s3.routes(CHECKSUMS[DEFAULT_CHECKSUM]) else "*"
         return list(map(LinkFault, self.flips(site, identity=identity)))
@@ -91,7 +94,10 @@ def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
 
 
 def by_forwarder(http_links: Iterable[str], services: Collection[str]) -> dict[str, list[str]]:
-    """Return links by their caller. Any service that forwards requests can be the faulty one."""
+    """Group HTTP links by the service that calls them.
+
+    Any service that forwards requests can be the faulty one.
+    """
     by_caller: dict[str, list[str]] = {}
     for link in sorted(http_links):
         caller = link.partition(":")[0]

@@ -38,7 +38,7 @@ AT_WRITE = ToxicAim("bitflip", (("write", "true"),))
 
 @runtime_checkable
 class AttachedLinks(Protocol):
-    """What `Links` can also tell if they are discovered while the system runs."""
+    """Extra methods of `Links` that are discovered while the system runs."""
 
     def link_set(self, link: str) -> LinkSet | None:
         """Return the links that a name stands for; None for a real link or an unknown name."""
@@ -231,7 +231,7 @@ def _kind_of(aim: Aim) -> str | None:
 
 
 def _as_it_travels(flip: Flip, links: Links, wire: str) -> Flip:
-    """Give a flip between groups the direction that its message has on a real link."""
+    """Return a flip between groups with the direction that its message has on a real link."""
     link_set = links.link_set(str(flip.link)) if isinstance(links, AttachedLinks) else None
     if link_set is None or not link_set.by_role:
         return flip

@@ -33,7 +33,7 @@ class SlowDisk(msgspec.Struct, frozen=True, tag=True):
     delay_ms: int
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the fault that slows the disk. Raises FlipIdError if that is impossible."""
         disk = site.disks.control(self.host, "SlowDisk").disk
         return [_Setting(self, site, partial(disk, delay_ms=self.delay_ms), undo=disk)]
 
@@ -48,7 +48,7 @@ class FullDisk(msgspec.Struct, frozen=True, tag=True):
     free: int = 0
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the fault that fills the disk. Raises FlipIdError if that is impossible."""
         if site.disks.are_real:
             return [NoSpace(repr(self), self.host, self.free, site)]
         disk = site.disks.control(self.host, "FullDisk").disk
@@ -62,7 +62,7 @@ class WrongClock(msgspec.Struct, frozen=True, tag=True):
     offset_s: int
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return the fault that sets the clock. Raises FlipIdError if that is impossible."""
         clock = site.disks.control(self.host, "WrongClock").clock
         return [_Setting(self, site, partial(clock, self.offset_s), undo=partial(clock, 0))]
 
@@ -73,7 +73,7 @@ class Kill(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return a kill for each node. Raises FlipIdError for an unknown name."""
         return [_Killed(Kill(node), site) for node in site.members(self.host)]
 
 
@@ -83,7 +83,7 @@ class Pause(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return a pause for each node. Raises FlipIdError for an unknown name."""
         return [_Paused(Pause(node), site) for node in site.members(self.host)]
 
 
@@ -93,7 +93,7 @@ class Restart(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return a clean stop for each node. Raises FlipIdError for an unknown name."""
         return [CleanStop(Restart(node), site) for node in site.members(self.host)]
 
 
@@ -119,7 +119,7 @@ class UnappliedFaultError(InvalidTrial, BackendError):
 
 
 class _OnHost(Fault):
-    """The effect of a value on one service."""
+    """The base class of the faults that hit one service."""
 
     def __init__(self, value: HostFault, site: Site) -> None:
         self.name = repr(value)
@@ -161,7 +161,7 @@ class _Setting(_OnHost):
 
 
 class _Outage(_OnHost):
-    """A service that does not run."""
+    """The base class of the faults during which a service does not run."""
 
     is_outage = True
     halts = True
@@ -204,7 +204,10 @@ class _Outage(_OnHost):
         return tuple(self._site.start_rank(self._node))
 
     def _try_revert(self) -> None:
-        """An engine refuses to resume what it has not paused, or to start what is gone."""
+        """Revert the fault, and ignore errors.
+
+        An engine refuses to resume what it has not paused, or to start what is gone.
+        """
         with suppress(BackendError, InvalidTrial):
             self.revert()
 
@@ -265,7 +268,7 @@ class CleanStop(_Outage):
     _how_killed = ""
 
     def can_begin_with(self, other: Fault) -> bool:
-        """A clean stop takes as long as each node likes."""
+        """Return False, since each node takes its own time to stop cleanly."""
         return False
 
     def _interrupt(self, nodes: Sequence[str]) -> None:

@@ -40,7 +40,10 @@ class LinkFault(Fault):
 
     @override
     def join(self, system: InstrumentedSystem, label: str) -> None:
-        """See Fault. Raises FlipIdError for an impossible flip."""
+        """Check the flip against the system's links, and prepare its toxic.
+
+        Raises FlipIdError for an impossible flip.
+        """
         check_flip(self._flip, system.backend.links)
         toxic = toxic_of(self._flip, system.backend.links)
         attributes = slow_down_toxic(toxic.kind, toxic.attributes, system.slow_motion)

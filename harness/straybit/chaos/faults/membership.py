@@ -37,7 +37,7 @@ class Join(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     port: int | None = None
 
     def bind(self, site: Site) -> Fault:
-        """Return its effect on a cluster. Raises FlipIdError if that cannot have it."""
+        """Return the fault that adds the node. Raises FlipIdError if that is impossible."""
         return _Joined(self, site)
 
 
@@ -51,12 +51,12 @@ class Retire(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> Fault:
-        """Return its effect on a cluster. Raises FlipIdError if that cannot have it."""
+        """Return the fault that removes the node. Raises FlipIdError if that is impossible."""
         return _Retired(self, site)
 
 
 class _Change(Fault):
-    """A change of the stores that have the node `member`."""
+    """The base class of the faults that add a node to the stores of `member`, or remove one."""
 
     changes_members = comes_last = needs_trial = needs_preparation = True
 
@@ -97,7 +97,7 @@ class _Change(Fault):
         return self._receipts
 
     def revert(self) -> None:
-        """The change lasts until the end of the test."""
+        """Do nothing, since the change lasts until the end of the test."""
 
 
 class _Joined(_Change):
@@ -151,7 +151,10 @@ class _Joined(_Change):
         return problems
 
     def _gather_evidence(self) -> set[CopyEvidence]:
-        """Look for its own replica once, at the end of a trial in which it has shown data."""
+        """Return the evidence that the new node has its own replica.
+
+        It is gathered once, at the end of a trial in which the node has shown data.
+        """
         if self._took_s is not None and not self._evidence:
             find = partial(find_evidence, node=self._node, arrival=self._arrival)
             try:

@@ -76,7 +76,10 @@ class NoSpace(Fault):
 
     @override
     def await_evidence(self, timeout_s: float, *, is_alone: bool) -> None:
-        """See Fault. Failed writes are only a sign if no other fault explains them."""
+        """Keep writing until there is a sign that a node has met the full disk.
+
+        Failed writes are only a sign if no other fault explains them.
+        """
 
         def has_sign() -> bool:
             self._sign = self._disks.sign_of_no_space(self._began, is_alone=is_alone)
@@ -120,14 +123,20 @@ class NoSpace(Fault):
         )
 
     def revert(self) -> None:
-        """After a failed expectation, nobody has waited for a sign."""
+        """Free the space, and start the nodes that have crashed.
+
+        Also look for a sign once more: after a failed expectation, nobody has waited for one.
+        """
         self._disks.make_room()
         self._sign = self._sign or self._disks.sign_of_no_space(self._began, is_alone=False)
         self._starts_left = len(self.services)
         self._start_crashed()
 
     def _start_crashed(self) -> list[Problem]:
-        """A node that has met the full disk may take a while to exit."""
+        """Start the nodes that have exited, as a probe that reports no problems.
+
+        A node that has met the full disk may take a while to exit.
+        """
         if self._starts_left and self._disks.start_crashed():
             self._starts_left -= 1
         return []

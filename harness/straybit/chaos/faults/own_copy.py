@@ -24,16 +24,19 @@ SLOWDOWN = 3
 
 
 class CopyEvidence(Enum):
-    """What shows that a node has the data."""
+    """The kind of evidence that a node has its own copy of the data."""
 
     NONE = auto()
     FILES = auto()
-    """Only its files do, so its reads may not tell since when."""
+    """Only the node's files prove it, so its reads may not tell since when."""
     READS = auto()
 
 
 def find_evidence(keys: UniqueKeys, node: str, arrival: Arrival) -> CopyEvidence:
-    """Return what shows that a node has its own copy of what it shows. Raises InvalidTrial."""
+    """Return the evidence that a node has its own copy of the data that it serves.
+
+    Raises InvalidTrial.
+    """
     began = keys.clock.now()
     shown = _read(keys, node, keys.kept_keys(), keys.store.timeout_s)
     timeout_s = max(MIN_CUT_S, SLOWDOWN * (keys.clock.now() - began))
@@ -62,7 +65,7 @@ def find_evidence(keys: UniqueKeys, node: str, arrival: Arrival) -> CopyEvidence
 
 
 def _read(keys: UniqueKeys, node: str, wanted: set[str], timeout_s: float) -> set[str]:
-    """Return those of the keys that the node shows."""
+    """Return the wanted keys that a node shows; none if the read fails."""
     try:
         with keys.store.connection(node, timeout_s) as connection:
             return wanted.intersection(BatchReader.of(connection).read(sorted(wanted)))

@@ -40,7 +40,7 @@ class Isolate:
 
 
 class NetworkCut(Fault):
-    """Lets nothing pass on `cut_links`."""
+    """The fault of a partition, which lets nothing pass on `cut_links`."""
 
     is_outage = True
 

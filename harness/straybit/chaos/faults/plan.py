@@ -49,18 +49,18 @@ class BoundStep:
     at_s: float = 0.0
     for_s: float | None = None
     part: int = 0
-    """Each step with `when_back` begins a new part of its plan."""
+    """The number of the plan's part. Each step with `when_back` begins a new one."""
     turn: int = 0
-    """Its place in the row, if its fault `takes_turns`."""
+    """The step's position in its series, if its fault `takes_turns`."""
 
     @property
     def is_timed(self) -> bool:
-        """Whether it begins or ends by the clock, and not with its trial's block."""
+        """Whether the step begins or ends by the clock, and not with its trial's block."""
         return self.at_s > 0 or self.for_s is not None or self.part > 0
 
 
 def bind_plan(values: Iterable[Step | FaultValue | Flip], site: Site) -> list[BoundStep]:
-    """Return the effects of steps, and of faults that last for the whole trial."""
+    """Bind a trial's steps and faults to a cluster, and return them as one plan."""
     plan: list[BoundStep] = []
     part = 0
     for value in values:
@@ -99,7 +99,10 @@ def _with_end(step: BoundStep) -> BoundStep:
 
 
 def bind(value: FaultValue | Flip, site: Site) -> list[Fault]:
-    """Return the effects of a value. Raises FlipIdError if the cluster cannot have them."""
+    """Return the faults that a value such as `Kill("db")` means on a cluster.
+
+    Raises FlipIdError if the cluster cannot have them.
+    """
     if isinstance(value, type):
         raise FlipIdError(f"{value.__name__} is a class; write {value.__name__}(...)")
     effects = value.bind(site) if isinstance(value, FaultValue) else bind_flip(value)
@@ -119,7 +122,10 @@ def name_of_kind(value: FaultValue | Flip) -> str:
 
 
 def bind_flip(flip: object) -> Fault:
-    """Stand in for `Flip.bind`, which would make the proxy's package import the harness."""
+    """Return the fault that performs a flip.
+
+    This is not `Flip.bind`, which would make the proxy's package import the harness.
+    """
     require_flips([flip])
     assert isinstance(flip, Flip)
     return WriteFlip(flip) if flip.aim == AT_WRITE else LinkFault(flip)

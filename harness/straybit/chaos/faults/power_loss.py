@@ -32,14 +32,17 @@ class PowerLoss(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     control: bool = False
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return a fault for each node. Raises FlipIdError if the cluster cannot have them."""
         disks = site.disks.of_nodes(site.members(self.host), repr(self), halts=True)
         cut = PowerCut(disks, disks.nodes, is_torn=self.torn, is_control=self.control)
         return [_Powerless(self, cut, node) for node in disks.nodes]
 
 
 class PowerCut(DiskEvent):
-    """It leaves a `doubt` if the `holders` of the workload's data had nothing to lose."""
+    """The moment of a power failure, at which the disks lose what was not synced.
+
+    It sets `doubt` if the `holders` of the workload's data had nothing to lose.
+    """
 
     def __init__(
         self,
@@ -90,7 +93,7 @@ class PowerCut(DiskEvent):
                 )
 
     def describe(self, node: str) -> str:
-        """Return what a node has lost, in short."""
+        """Return a short description of what a node has lost."""
         return self._describe(node, MAX_FILES_IN_REASON)
 
     def _describe(self, node: str, max_files: int) -> str:

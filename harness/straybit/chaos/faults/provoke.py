@@ -54,7 +54,7 @@ class Provoke:
         return f"Provoke({arguments})"
 
     def bind(self, site: Site) -> Fault:
-        """See FaultValue."""
+        """Return the fault that runs this event. Raises FlipIdError if that is impossible."""
         check_event(self)
         if not isinstance(site.network, Reconnectable):
             raise UnsupportedError("Provoke is for the nodes of a compose file")
@@ -85,7 +85,10 @@ def check_event(provoke: Provoke) -> None:
 
 
 class _Provocation(Fault):
-    """Runs an event while the trial sends traffic. It has a receipt once that is over."""
+    """A fault that runs an event while the trial sends traffic.
+
+    It has a receipt once that is over.
+    """
 
     needs_trial = True
     links = ("",)  # the traffic of a compose file is the same for all links

@@ -13,7 +13,9 @@ _RUNNING_AGAIN = "the application, which was running again,"
 
 
 class RestoredWatch:
-    """Reads at once. See `DataWatch`. `writer` is a service that has to run during the restore.
+    """A `DataWatch` that takes its first reading of the user's data right after a restore.
+
+    `writer` is a service that has to run during the restore.
 
     Later readings can only clear the backup: a store may go on loading it in the background,
     and an application may make its indexes again. They also show whether the replicas agree.
@@ -27,18 +29,18 @@ class RestoredWatch:
 
     @property
     def store(self) -> str:
-        """See `DataWatch`."""
+        """The name of the watched store."""
         return self._watch.store
 
     def keep_resting(self) -> None:
-        """See `DataWatch`. A trial has only one restore of each store."""
+        """Do nothing, since a trial has only one restore of each store."""
 
     def inspect_empty(self) -> int:
-        """See `DataWatch`."""
+        """Return 0, since the store has already been restored."""
         return 0
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """See `DataWatch`."""
+        """Read the data again, and merge the result with the reading right after the restore."""
         later = self._watch.compare(away=away, only=only)
         early = {one.dataset.name: one for one in self._first.changes if _was_read(one)}
         is_reinstalled = _has_wiped_most(early, later.changes)
@@ -70,14 +72,20 @@ def _was_read(change: DatasetChange) -> bool:
 
 
 def _has_wiped_most(early: Mapping[str, DatasetChange], later: Sequence[DatasetChange]) -> bool:
-    """One emptied table may be a queue. For want of one file, an installer empties them all."""
+    """Return whether the application has emptied most of the restored datasets.
+
+    One emptied table may be a queue. An installer that misses one file empties them all.
+    """
     whole = {name for name, change in early.items() if change.kept and not change.has_loss}
     wiped = [one for one in later if one.dataset.name in whole and one.has_loss and not one.kept]
     return len(wiped) > max(1, len(whole) / 2)
 
 
 def _merge_objects(first: ObjectCheck | None, later: ObjectCheck | None) -> ObjectCheck | None:
-    """Each insert that fails moves a sequence on, so its first position counts."""
+    """Merge two checks of a store's objects, from right after the restore and from later.
+
+    Each insert that fails moves a sequence on, so the first position of a sequence counts.
+    """
     if first is None or later is None or not later.compared:
         return first
     if not first.compared:

@@ -1,4 +1,4 @@
-"""A rolling restart or upgrade: one clean stop for each node, which a plan puts in a row."""
+"""A rolling restart or upgrade: one clean stop for each node, one after another."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class RollingRestart(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=T
     image: str | None = None
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        """Return a restart for each node. Raises FlipIdError if the cluster cannot have them."""
         if not self.host or self.image == "":
             raise FlipIdError(f'{self} has an empty argument; write RollingRestart("GROUP")')
         roll = _Roll(self, site)
@@ -34,7 +34,7 @@ class RollingRestart(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=T
 
 
 class _Roll:
-    """What the turns of one rolling restart share."""
+    """The state that the single restarts of one rolling restart share."""
 
     def __init__(self, value: RollingRestart, site: Site) -> None:
         self.value = value
@@ -50,7 +50,10 @@ class _Roll:
             self.upgrade = site.maintenance.image_change(self.nodes, value.image, repr(value))
 
     def take_next(self) -> str:
-        """Ask again each time, since the lead can move during the roll."""
+        """Return the next node to restart, with leaders last.
+
+        The leaders are asked for each time, since the lead can move during the roll.
+        """
         waiting = [node for node in self.nodes if node not in self.done]
         leaders: set[str] = set()
         for store in self._site.stores():

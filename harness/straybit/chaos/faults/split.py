@@ -39,7 +39,7 @@ class Split:
         return cut
 
     def links_on(self, site: Site) -> list[str]:
-        """Return the links that it would cut."""
+        """Return the links that this split would cut."""
         existing = set(site.network.links())
         return [link for link in self._links(*self._sides(site)) if link in existing]
 

@@ -33,16 +33,19 @@ _LOG = logging.getLogger("straybit.targets")
 
 SEARCHED_WRITES = 12
 SEARCH_S = 3.0
-"""How many acknowledged writes, and how much time, show that the values cannot be seen."""
+"""How long unseen writes go on, beside `SEARCHED_WRITES`, before values count as hidden."""
 BURST_SIZES = (4_096, 1_024, 512, 256, 128, 64, 16)
 WRITES_PER_BURST = 3
 BURST_S = 0.5
-"""The same for each size of a burst."""
+"""How long each size of a burst is tried, beside `WRITES_PER_BURST`."""
 WRITE_INTERVAL_S = 0.1
 
 
 class WriteFlip(LinkFault):
-    """`BitFlip(link, write=True)`. Nothing is read while it waits, since a reply could take it."""
+    """The fault of `BitFlip(link, write=True)`, which changes one of the workload's writes.
+
+    Nothing is read while it waits, since the flip could hit a reply instead.
+    """
 
     @override
     def join(self, system: InstrumentedSystem, label: str) -> None:
@@ -57,7 +60,7 @@ class WriteFlip(LinkFault):
 
     @override
     def provoke(self, workloads: WorkloadSet | None) -> bool:
-        """See Fault. Raises UnsupportedError if there is no workload."""
+        """Send a write for the flip to hit. Raises UnsupportedError if there is no workload."""
         if self._has_matched:
             return False
         if workloads is None:
@@ -81,7 +84,7 @@ class WriteFlip(LinkFault):
         return True
 
     def _mark_new_writes(self, written: Sequence[UniqueValues]) -> str:
-        """Return a text with which every value begins from now on, and no earlier one."""
+        """Give all new values a prefix that no earlier value has, and return that prefix."""
         run = searchable_run(written[0].store.new_run())
         for unique in written:
             unique.run = run
@@ -90,7 +93,7 @@ class WriteFlip(LinkFault):
 
     @override
     def apply(self) -> None:
-        """See Fault. The toxic is only added with the first write."""
+        """Do nothing yet: the toxic is only added with the first write."""
 
     def _arm(self, attributes: dict[str, object]) -> None:
         self._toxic = msgspec.structs.replace(self._toxic, attributes=attributes)
@@ -99,7 +102,10 @@ class WriteFlip(LinkFault):
 
     @override
     def receipts(self) -> list[Receipt]:
-        """See Fault. The flip hits only once, so the workload may then go on by itself."""
+        """Return one receipt with all changed bytes, once the flip has hit.
+
+        It hits only once, so the workload may then go on by itself.
+        """
         receipts = super().receipts()
         if receipts and self.selects_messages:
             for writer in FlipFollower.among(self._writers):

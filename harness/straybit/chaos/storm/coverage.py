@@ -13,7 +13,10 @@ from straybit.journal.storms import RoundRecovery, RoundVerdict, StormRecord, St
 
 @dataclass
 class KindCoverage:
-    """The faults of one kind, and the recoveries of the rounds in which that kind ended last."""
+    """A storm's statistics for one kind of fault.
+
+    The recoveries are those of the rounds in which that kind ended last.
+    """
 
     applied: int = 0
     with_receipt: int = 0
@@ -22,13 +25,13 @@ class KindCoverage:
 
     @property
     def median_s(self) -> float | None:
-        """The median of the upper bounds."""
+        """The median time of a recovery, by the upper bounds."""
         times = [recovery.at_most_s for recovery in self.recoveries]
         return statistics.median(times) if times else None
 
     @property
     def slowest_s(self) -> float | None:
-        """The largest upper bound."""
+        """The longest time of a recovery, by the upper bounds."""
         return max((recovery.at_most_s for recovery in self.recoveries), default=None)
 
     def __str__(self) -> str:
@@ -64,20 +67,24 @@ def unproven_rounds(storm: StormRecord) -> dict[int, str]:
 
 
 def untimed_rounds(storm: StormRecord) -> dict[int, str]:
-    """Return the same for the rounds that did no harm, and had an outage that no probe noticed."""
+    """Return why no recovery was timed, by number, for each round that otherwise passed."""
     passed = (one for one in storm.rounds if one.verdict is RoundVerdict.PASSED)
     return {one.number: one.why_untimed for one in passed if one.why_untimed}
 
 
 def telling_rounds(storm: StormRecord) -> list[int]:
-    """Return the rounds with faults. Quick kills would outvote the others, so they count alone."""
+    """Return the numbers of the rounds with faults.
+
+    Quick kills would outvote the others, so they only count if there are no others. Quick kills
+    would outvote the others, so they count alone.
+    """
     with_faults = [round_ for round_ in storm.rounds if round_.kinds]
     long = [round_ for round_ in with_faults if not round_.is_quick]
     return [round_.number for round_ in long or with_faults]
 
 
 def describe_majority(storm: StormRecord, reasons: Mapping[int, str], predicate: str) -> str:
-    """Return a sentence if most of the `telling_rounds` have one of these reasons, and else ""."""
+    """Return a sentence if most rounds with faults have one of these reasons, or else ""."""
     numbers = telling_rounds(storm)
     affected = [number for number in numbers if number in reasons]
     if 2 * len(affected) <= len(numbers):

@@ -32,16 +32,22 @@ LEAD_IN_S = 1
 """How long the workload runs before the first fault, and after a node is back."""
 ROUND_SIZES = (1, 2, 2, 2, 3)
 QUICK_AIMS = (Aim.LEADER, Aim.NODE, Aim.EVERYBODY, Aim.EVERYBODY)
-"""Killing all nodes takes hardly longer than killing one."""
+"""The victims from which quick kills are drawn.
+
+Killing all nodes takes hardly longer than killing one.
+"""
 MAX_OPENING_KILLS = 12
 QUICK_LEAD_IN_S = 0.2
 QUICK_KILLS = 24
-"""How many come for each round of all kinds: four in a row, if there are six kinds."""
+"""The quick kills per cycle through all kinds of fault: four in a row, with six kinds."""
 
 
 @dataclass(frozen=True)
 class DrawnStep:
-    """A `Step` whose victims are positions. `seed` is for the other choices of its kind."""
+    """A drawn step of a round, whose victims are positions in a list of nodes.
+
+    `seed` is for the other choices of its kind.
+    """
 
     kind: FaultKind
     victims: tuple[int, ...]
@@ -50,11 +56,11 @@ class DrawnStep:
     seed: int
     when_back: bool = False
     is_introduction: bool = False
-    """Whether it has served its purpose once the store has replaced its leader."""
+    """Whether this first fault of its kind may end once the store has replaced its leader."""
 
     @property
     def until_s(self) -> float:
-        """When it ends."""
+        """The time at which the step ends."""
         return self.at_s + self.for_s
 
 
@@ -76,7 +82,9 @@ def draw_rounds(
     quick: FaultKind | None = None,
     has_time_to_open: Callable[[], bool] = lambda: True,
 ) -> Iterator[list[DrawnStep]]:
-    """Yield rounds without end. The kinds in `first` come before the others.
+    """Yield the drawn steps of each round, without end.
+
+    The kinds in `first` come before the others.
 
     `quick` is the kind of the quick kills, if there are to be any.
     The opening has one, and more while it `has_time_to_open`. That changes no later round.
@@ -159,7 +167,7 @@ class _Drawer:
         return replace(step, is_introduction=True)
 
     def aimed(self, kind: FaultKind, aim: Aim, at_s: float) -> DrawnStep:
-        """Return a fault with any of the times."""
+        """Return a step of this kind and aim, with a drawn duration."""
         return self._step(kind, self._victims(aim), at_s, next(self._holds[kind]))
 
     def after_restart(self, restarting: FaultKind, kind: FaultKind) -> list[DrawnStep]:
@@ -185,7 +193,10 @@ class _Drawer:
         return [*finished, *steps]
 
     def _overlap(self, steps: Sequence[DrawnStep], kind: FaultKind) -> list[DrawnStep]:
-        """Add a fault in the middle of the last one. Return nothing if no node is left for it."""
+        """Add a fault that begins in the middle of the last step.
+
+        Return nothing if no node is left for it.
+        """
         at_s = steps[-1].at_s + steps[-1].for_s / 2
         active = [step for step in steps if step.until_s > at_s]
         hit = {victim for step in active for victim in step.victims}

@@ -11,7 +11,10 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class Failover:
-    """Create it before the fault, since a store with shards has other leaders already."""
+    """A watch for a follower that takes over from the leader that a fault hits.
+
+    Create it before the fault, since a store with shards has other leaders already.
+    """
 
     def __init__(self, store: Store, clock: WorkloadClock, *, victims: Collection[str]) -> None:
         self._store = store
@@ -22,7 +25,10 @@ class Failover:
         self._successors: set[str] = set()
 
     def has_happened(self) -> bool:
-        """Return whether a follower leads, and did so at the last call, so that it took writes."""
+        """Return whether a former follower has led in two calls in a row.
+
+        By the second call, it has had time to take writes.
+        """
         earlier, self._successors = self._successors, self._leaders_among(self._followers)
         return bool(earlier & self._successors)
 

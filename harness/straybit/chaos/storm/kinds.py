@@ -22,16 +22,16 @@ LOSS_RATES = (0.1, 0.3)
 
 Values = Sequence[FaultValue | Flip]
 MakeValues = Callable[[list[str], list[str], random.Random], Values]
-"""Takes the victims, the other nodes, and dice for any further choice."""
+"""A function that makes faults from the victims, the other nodes, and a random generator."""
 
 
 class Aim(Enum):
-    """Whom a fault hits. Without a leader, any node takes its place."""
+    """The choice of nodes that a fault hits. Without a leader, any node takes its place."""
 
     NODE = auto()
     LEADER = auto()
     MINORITY = auto()
-    """As many nodes as can be no majority: up to half of them."""
+    """Up to half of the nodes, so that they are not a majority."""
     EVERYBODY = auto()
 
 
@@ -42,21 +42,27 @@ _ANY = (*_SOME, Aim.NODE, Aim.EVERYBODY)
 
 @dataclass(frozen=True, eq=False)
 class FaultKind:
-    """How to make one kind of fault. Its first round has the first of its `aims`."""
+    """One kind of fault that a storm can draw, and how to make it.
+
+    Its first round has the first of its `aims`.
+    """
 
     name: str
     make: MakeValues
     aims: tuple[Aim, ...] = _ANY
     stops: bool = False
-    """Whether its nodes exit, and are started again."""
+    """Whether the fault's nodes exit, and are started again."""
     provokes_failover: bool = False
-    """Whether its first round has the longest time, in which the others can replace the leader."""
+    """Whether the kind's first round lasts longest, so that the leader can be replaced."""
     is_usual: bool = False
-    """Whether a suite usually has a test of its own for it, as the drafted one does."""
+    """Whether a suite usually has its own test for this kind, as the drafted one does."""
     takes_group: bool = True
     """Whether the name of a group means all its nodes, and not only its links to other services."""
     is_solo: bool = False
-    """Whether it needs a round of its own: a store may rightly lose data if another fault joins."""
+    """Whether this kind needs a round of its own.
+
+    A store may rightly lose data if another fault joins it.
+    """
 
 
 def _on_each(value_type: Callable[[str], FaultValue]) -> MakeValues:
@@ -92,7 +98,10 @@ DEFAULT_FAULTS = (Kill, Pause, Isolate, Split, OneWayCut, PacketLoss)
 
 
 def kind_of(fault: type | FaultValue | Flip) -> FaultKind:
-    """Return the kind of a class. A complete fault, such as a flip, keeps its own aim."""
+    """Return the kind of a fault, or of a class of faults.
+
+    A complete fault, such as a flip, keeps its own aim.
+    """
     if isinstance(fault, type):
         return KINDS[fault]
     return FaultKind(name_of_kind(fault), lambda *_: [fault], (Aim.NODE,), is_solo=True)

@@ -27,11 +27,11 @@ class RoundPlan:
     source: PlanSource | None = None
     kinds: Collection[FaultKind] = ()
     failover: Failover | None = None
-    """The step ends early once this has happened."""
+    """A failover that ends the step early once it has happened."""
 
     @property
     def is_quick(self) -> bool:
-        """Whether it only has kills whose nodes start again at once."""
+        """Whether the round only has kills whose nodes start again at once."""
         are_quick = (isinstance(step.fault, Kill) and step.for_s == 0 for step in self.steps)
         return bool(self.steps) and all(are_quick)
 
@@ -61,7 +61,7 @@ class DrawnPlans:
         self.named = list(dict.fromkeys(map(kind_of, storm.named_faults)))
         self.left_out: dict[str, str] = {}
         self.victims: dict[FaultKind, Sequence[str]] = {}
-        """The nodes that can have each kind."""
+        """The nodes that can have each kind of fault."""
 
         defaults = () if storm.faults else map(kind_of, DEFAULT_FAULTS)
         for kind in dict.fromkeys([*self.named, *defaults]):
@@ -136,7 +136,10 @@ class DrawnPlans:
                 yield RoundPlan(steps, source, [step.kind for step in drawn], failover)
 
     def _failover_after(self, step: DrawnStep, order: Sequence[str]) -> Failover | None:
-        """Return what may end a step early. Faults that the test has named keep their time."""
+        """Return a watch for the failover that may end a step early, or None.
+
+        Faults that the test has named keep their time.
+        """
         may_end = step.is_introduction and self._chooses_times and step.kind not in self.named
         if not may_end or 0 not in step.victims:
             return None
@@ -159,7 +162,10 @@ class DrawnPlans:
         return leader
 
     def _leader_candidates(self) -> Collection[str]:
-        """A storm on some nodes of a store still asks all of them, since any one may lead."""
+        """Return all nodes of the store that has a leader.
+
+        A storm on only some of them still asks all, since any one may lead.
+        """
         return self._site.store_with_leader(self.nodes).nodes
 
     def _name_of_leaders_store(self) -> str | None:
@@ -186,6 +192,9 @@ class DrawnPlans:
         return steps
 
     def _as_group(self, nodes: Collection[str]) -> list[str]:
-        """Only a group loses its power at one moment."""
+        """Return the name of the group with exactly these nodes, or else the nodes.
+
+        Only a group loses its power at one moment.
+        """
         groups = (name for name, members in self._site.groups.items() if {*members} == {*nodes})
         return list(groups)[:1] or list(nodes)

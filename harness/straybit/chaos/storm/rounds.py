@@ -36,7 +36,10 @@ FIRST_PAUSE_S = 2.0
 
 
 class Rounds:
-    """Adds rounds to a record. `new_trial` takes the steps and the title of one."""
+    """The runner of a storm's rounds, which adds each to the storm's record.
+
+    `new_trial` takes the steps and the title of a round.
+    """
 
     def __init__(
         self,
@@ -49,7 +52,7 @@ class Rounds:
         self._histories: dict[int, TrialHistory] = {}
         self._packed_logs: dict[int, bytes] = {}
         self.retry = Retry.NEVER
-        """Whether slower motion could give the rounds without a verdict one."""
+        """Whether slower motion could give a verdict to the rounds that have none."""
         self._record = record
         self._site = site
         self._trials = trials
@@ -62,14 +65,17 @@ class Rounds:
         return list(self._histories)
 
     def history_of(self, number: int) -> TrialHistory:
-        """Return the whole history of one of these."""
+        """Return the whole history of a finished round."""
         history = self._histories[number]
         if number not in self._packed_logs:
             return history
         return msgspec.structs.replace(history, log=unpack(self._packed_logs[number]))
 
     def _pack_last_log(self) -> None:
-        """The test keeps each trial, and the logs of a long storm would fill the memory."""
+        """Compress the log of the last round.
+
+        The test keeps each trial, and the logs of a long storm would fill the memory.
+        """
         number = max(self._histories, default=None)
         if number is not None and number not in self._packed_logs:
             self._packed_logs[number] = pack(self._histories[number].log)
@@ -175,7 +181,10 @@ class Rounds:
         return round_
 
     def _require_no_exit_before(self, history: TrialHistory) -> None:
-        """A restart policy can hide a crash between two rounds from both of them."""
+        """Raise LateHarmError if a service has crashed between two rounds.
+
+        A restart policy can hide such a crash from both rounds.
+        """
         exits = self._trials.system.backend.exits()
         new = () if self._exit_count is None else exits[self._exit_count :]
         for exit in new:
@@ -184,7 +193,10 @@ class Rounds:
         self._exit_count = sum(exit.t < history.start or exit in history.exits for exit in exits)
 
     def _require_unharmed(self, round_: StormRound, findings: TrialFindings) -> None:
-        """No later pass can make up for harm that the machine may have caused."""
+        """Raise InvalidTrial if a round without a verdict saw harm, or must end the storm.
+
+        No later pass can make up for harm that the machine may have caused.
+        """
         if choose_retry(findings) is Retry.SLOWER:
             self.retry = Retry.SLOWER
         if any(rot.refusal for rot in findings.rots):

@@ -12,7 +12,7 @@ from straybit_faults.flip import Flip
 
 REPETITIONS = 10
 QUICK_REPETITIONS = 100
-"""The same for a quick kill, which has to hit a rare moment."""
+"""How often a written test repeats a quick kill, which has to hit a rare moment."""
 
 _TEST = """\
 {imports}
@@ -41,7 +41,10 @@ def plan():
 
 @dataclass(frozen=True)
 class PlanSource:
-    """Steps to print. If there are nodes in `leader_among`, they name positions in that list."""
+    """The steps of a round, in the form in which they are printed as a test.
+
+    If there are nodes in `leader_among`, the steps name positions in that list.
+    """
 
     steps: Sequence[Step]
     leader_among: Sequence[str] = ()
@@ -70,7 +73,10 @@ def write_test(
     options: str,
     repetitions: int = REPETITIONS,
 ) -> str:
-    """Return a module with one test. `expectations` are calls, and `options` are arguments."""
+    """Return the source of a test module that repeats one round.
+
+    `expectations` are method calls, and `options` are arguments of the trial.
+    """
     steps = "\n".join(f"{_write_step(step)}," for step in plan.steps)
     definition = _FIXED_PLAN.format(steps=_indent(steps, 1))
     if plan.leader_among:
@@ -112,7 +118,7 @@ def _indent(text: str, levels: int) -> str:
 
 
 def describe_plan(steps: Sequence[Step]) -> str:
-    """Return one line, such as `Kill(host='a') for 1 s; when back, Pause(host='b') for 5 s`."""
+    """Describe a plan, as in `Kill(host='a') for 1 s; when back, Pause(host='b') for 5 s`."""
     text = ""
     for previous, step in zip([None, *steps], steps, strict=False):
         text += f"{_conjunction(previous, step)}{step.fault}{_duration(step)}"

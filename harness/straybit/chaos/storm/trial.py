@@ -144,12 +144,18 @@ class StormTrial:
                 return
 
     def _has_time_to_open(self) -> bool:
-        """The opening leaves half of a short storm to the other kinds of fault, if it has any."""
+        """Return whether the storm has time for another of its opening kills.
+
+        The opening leaves half of a short storm to the other kinds of fault, if it has any.
+        """
         record = self.record
         return len(record.kinds) == 1 or 2 * self._rounds.elapsed_s() < (record.seconds or 0.0)
 
     def _read_all_data(self) -> None:
-        """A round reads only a part if much of it looks wrong at first, and later proves right."""
+        """Run rounds without faults until all data has been read back.
+
+        A round reads only a part if much of it looks wrong at first, and later proves right.
+        """
         failures = 0
         while failures < MAX_LAST_ROUNDS:
             if self._play(RoundPlan()).verdict is not RoundVerdict.PASSED:
@@ -240,23 +246,23 @@ class StormTrial:
         self._expect(Promise.FRESH_READS)
 
     def expect_fresh_listings(self) -> None:
-        """Check `Trial.expect_fresh_listings` in the same way."""
+        """Check `Trial.expect_fresh_listings` in each round. Most must have a verdict."""
         self._expect(Promise.FRESH_LISTINGS)
 
     def expect_linearizable(self) -> None:
-        """Check `Trial.expect_linearizable` in the same way."""
+        """Check `Trial.expect_linearizable` in each round. Most must have a verdict."""
         self._expect(Promise.LINEARIZABILITY)
 
     def expect_no_duplicates(self) -> None:
-        """Check `Trial.expect_no_duplicates` in the same way."""
+        """Check `Trial.expect_no_duplicates` in each round. Most must have a verdict."""
         self._expect(Promise.NO_DUPLICATES)
 
     def expect_in_order(self) -> None:
-        """Check `Trial.expect_in_order` in the same way."""
+        """Check `Trial.expect_in_order` in each round. Most must have a verdict."""
         self._expect(Promise.IN_ORDER)
 
     def expect_isolation(self, level: str | None = None) -> None:
-        """Check `Trial.expect_isolation` in the same way."""
+        """Check `Trial.expect_isolation` in each round. Most must have a verdict."""
         self._expect(Promise.of_level(level))
 
     def _expect(self, promise: Promise) -> None:

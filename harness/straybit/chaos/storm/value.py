@@ -16,7 +16,10 @@ from straybit_faults.flip import Flip, FlipIdError
 
 DEFAULT_SECONDS = 600.0
 HOLD_S = (1, 5, 12)
-"""Shorter than most timeouts, longer than an election, and longer than a client waits."""
+"""The default durations of a storm's faults, in seconds.
+
+They are shorter than most timeouts, longer than an election, and longer than a client waits.
+"""
 
 Plan = Sequence[Step | FaultValue | Flip]
 

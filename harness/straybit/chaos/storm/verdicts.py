@@ -56,7 +56,10 @@ def find_gaps(findings: TrialFindings) -> dict[str, str]:
 
 
 def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
-    """Harm counts even if one of the faults has no receipt: the next round would bury it."""
+    """Return the verdict on a round, and its reason.
+
+    Harm counts even if one of the faults has no receipt: the next round would bury it.
+    """
     history = findings.history
     if cause := "; ".join(host_problems(history)) or blame_seal(findings) or blame_host(findings):
         return RoundVerdict.UNPROVEN, cause
@@ -71,7 +74,10 @@ def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
 
 
 def _why_untimed(history: TrialHistory) -> str:
-    """A storm has other rounds to time, so it needs a symptom of each node."""
+    """Return why a round's recovery cannot be timed, or an empty string.
+
+    A storm has other rounds to time, so it requires a symptom of each node.
+    """
     return why_untimed(history) or why_unconfirmed(history)
 
 
@@ -88,7 +94,10 @@ def _describe_harm(findings: TrialFindings) -> list[str]:
 
 
 def _unreadable_nodes(findings: TrialFindings) -> Iterator[str]:
-    """The audit has given these the whole budget. Later rounds could not check their data."""
+    """Yield a line for each node that the audit could not read.
+
+    These have had the whole budget, and later rounds could not check their data.
+    """
     for data in findings.data:
         for problem in data.find_unreadable():
             yield f"did not recover: {problem}"
@@ -107,7 +116,10 @@ def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerd
 
 
 def final_recovery(findings: TrialFindings) -> RecoveryBounds:
-    """Return the recovery from the end of the last fault. Before that, none is due."""
+    """Return the bounds of the recovery from the end of the round's last fault.
+
+    Before that, none is due.
+    """
     history = findings.history
     if history.rot or not history.faults:
         return findings.recovery
@@ -132,7 +144,10 @@ def _record_fault(period: FaultPeriod, kind: str, zero: float) -> RoundFault:
 
 
 def _count_operations(history: TrialHistory) -> Counter[Status]:
-    """An operation may be in the logs of two rounds. It counts for the one in which it ended."""
+    """Count a round's operations by their status.
+
+    An operation may be in the logs of two rounds. It counts for the one in which it ended.
+    """
     statuses: Counter[Status] = Counter()
     layouts = {(layout.model.origin, layout.name): layout for layout in history.workloads}
     for operation in history.log:

@@ -39,7 +39,10 @@ def blame_harm(
 
 
 def risks_behind(failure: TrialFailed) -> list[Risk]:
-    """Return the kinds of harm. A trial that has not run to its end may have had more."""
+    """Return the kinds of harm behind a failure.
+
+    A trial that has not run to its end may have had more.
+    """
     evidence = _EVIDENCE.get(failure)
     if evidence is None or evidence.history.ended is None:
         return []
@@ -47,7 +50,7 @@ def risks_behind(failure: TrialFailed) -> list[Risk]:
 
 
 def history_behind(failure: TrialFailed) -> TrialHistory:
-    """Return the history of a failure that has `risks_behind` it."""
+    """Return the history of the trial whose harm caused a failure."""
     return _EVIDENCE[failure].history
 
 

@@ -1,4 +1,4 @@
-"""Read all data back after a recovery, until nothing is owed any more, or the time is up."""
+"""Read all data back after a recovery, until nothing is missing or the time is up."""
 
 from __future__ import annotations
 
@@ -106,7 +106,10 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
 
 
 def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:
-    """Wait for a failover. The probes do not, because a node that refuses a file never recovers."""
+    """Wait until the other nodes have taken over from one that refuses a damaged file.
+
+    The probes do not, because a node that refuses a file never recovers.
+    """
     down = {rot.receipt.node for rot in observer.history.rot if rot.is_down}
     checks = [workload.watch_survivors(down) for workload in SurvivorWatcher.among(workloads)]
 
@@ -128,7 +131,7 @@ def _await_duties(
 
 
 def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
-    """Read the `pending` workloads, and remove those that owe nothing more."""
+    """Read the data of the `pending` workloads, and remove those that are done."""
     results = on_each_store(lambda workload: workload.read_owed(audit, is_late=is_late), pending)
     is_pending = [owed.is_pending for owed in results]
     pending[:] = itertools.compress(pending, is_pending)
@@ -162,7 +165,10 @@ def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> N
 
 
 def _keep_catching_up(observer: Observer, rounds: Sequence[ProbeRound]) -> None:
-    """Make the passes part of the recovery. If data is still overdue, its checker tells why."""
+    """Add the audit's passes to the recovery's probes, if the data has caught up.
+
+    If data is still overdue, its checker tells why.
+    """
     probes = observer.history.probes
     if observer.stage is TrialStage.RECOVERY and not (probes[-1].problems or rounds[-1].problems):
         probes += rounds

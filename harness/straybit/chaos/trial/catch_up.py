@@ -11,7 +11,10 @@ from straybit.waiting import waiting_for
 
 
 def await_catch_up(observer: Observer, fault: Fault) -> bool:
-    """Wait after a fault that has just ended. If that is in vain, note why, and return False."""
+    """Wait until a node has caught up after a fault that has just ended.
+
+    If it does not, record why, and return False.
+    """
     history = observer.history
     if fault.takes_turns and (absent := observer.cut_off()):
         raise InvalidTrial(f"a roll waits for all nodes, but the test has taken {min(absent)} away")

@@ -31,7 +31,7 @@ def require_workload(history: TrialHistory, method: str) -> None:
 
 
 def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[[], None]) -> None:
-    """Call `meanwhile` until writes succeed steadily, or cannot have begun to in time."""
+    """Wait until writes succeed steadily, or it is too late. Call `meanwhile` while waiting."""
     history = observer.history
     clock = observer.subject.clock
 
@@ -90,7 +90,7 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
 
 
 def expect_dependents(observer: Observer, within_s: float) -> None:
-    """Raise TrialFailed or InvalidTrial unless they work within this time, during the faults."""
+    """Raise TrialFailed or InvalidTrial unless the dependents work in time during the faults."""
     history, clock = observer.history, observer.subject.clock
     if not set(history.dependents).difference(map(short_name, observer.cut_off())):
         raise UnsupportedError(

@@ -20,7 +20,7 @@ from straybit.chaos.workload.capabilities import SpotChecker
 
 
 class DeadNodeWatch:
-    """Follows the dead nodes of one wait, and notes them in the history."""
+    """A tracker of the nodes that die during one wait, which records them in the history."""
 
     def __init__(self, observer: Observer) -> None:
         self._observer = observer
@@ -33,7 +33,10 @@ class DeadNodeWatch:
         return bool(dead) and self._have_others_settled(dead)
 
     def _find_dead(self) -> tuple[str, ...]:
-        """A test's own repair may still start a node that had exited before its end."""
+        """Return the nodes that are down for good, except dependents that are not to blame.
+
+        A test's own repair may still start a node that had exited before the repair ended.
+        """
         history = self._history
         since = history.recovery.ended if history.is_repair and history.recovery else -math.inf
         exited = self._observer.subject.system.find_dead(since)
@@ -42,7 +45,10 @@ class DeadNodeWatch:
         return tuple(node for node in dead if short_name(node) not in excused)
 
     def _find_rejecting(self) -> list[str]:
-        """The node of a cluster may yet replace its files with a copy from the others."""
+        """Return the single servers that reject their own files at each start.
+
+        A node of a cluster may yet replace its files with a copy from the others.
+        """
         observer, history = self._observer, self._history
         if observer.workloads is None or history.is_repair:
             return []

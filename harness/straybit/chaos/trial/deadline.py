@@ -38,7 +38,7 @@ class Deadline:
         return cls(clock, timeout_s, read_load=partial(load_of, watch))
 
     def left_s(self, at: float | None = None) -> float:
-        """Return the time that is left at `at` (default: now), if no more is lost."""
+        """Return the seconds that are left at `at` (default: now), if no more time is lost."""
         at = self._clock.now() if at is None else at
         return time_left_s(self._read_load(), self._timeout_s, since=self._since, at=at)
 

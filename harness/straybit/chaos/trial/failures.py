@@ -42,7 +42,7 @@ def fail(history: TrialHistory, message: str, *, unless: str = "") -> NoReturn:
 
 @contextmanager
 def blaming_harm(history: TrialHistory, *, limit_s: float | None = None) -> Iterator[None]:
-    """Pass a failure of the block to `blame_harm`."""
+    """Mark any failure of the block as being about the harm in this history."""
     try:
         yield
     except TrialFailed as failure:
@@ -51,7 +51,7 @@ def blaming_harm(history: TrialHistory, *, limit_s: float | None = None) -> Iter
 
 
 def void(history: TrialHistory, reason: str, retry: Retry = Retry.NEVER) -> NoReturn:
-    """Raise InvalidTrial."""
+    """Raise InvalidTrial, with the trial's flips and its replay command."""
     raise InvalidTrial(with_context(history, reason), history.replay, retry=retry)
 
 

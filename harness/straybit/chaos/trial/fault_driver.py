@@ -92,7 +92,10 @@ class FaultDriver:
 
     @waiting_for("the planned faults to end")
     def finish_plan(self, *, may_end: Callable[[], bool] = lambda: False) -> None:
-        """Observe the system until every timed step has happened. A step ends once it `may_end`."""
+        """Observe the system until every timed step has happened.
+
+        A step ends early once `may_end` returns true.
+        """
         changes = self._schedule.changes
         while changes:
             self.observe_fault(until=lambda: not changes)
@@ -145,7 +148,10 @@ class FaultDriver:
             self._log.revert_each(faults)
 
     def look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Probe once if one of these is an outage that has not shown, unless that takes a flip."""
+        """Probe once if any of these faults is an outage that no probe has noticed yet.
+
+        Skip that while a flip waits for a message, since the probe could trigger it.
+        """
         self._end_superseded()
         self._observer.fetch_side_faults()
         active = [fault for fault in faults if fault in self._log.active]
@@ -159,7 +165,10 @@ class FaultDriver:
         self._keep_first_symptoms(self._log.end_superseded())
 
     def _keep_first_symptoms(self, faults: Iterable[Fault]) -> None:
-        """These spare a round of probes, which may wait for an election."""
+        """Add the probe failures that faults saw when they began to the history.
+
+        These save a round of probes, which may wait for an election.
+        """
         for fault in () if self._system.has_tests_own_probe else faults:
             if fault.first_symptom:
                 probes = ProbeRound(TrialStage.FAULT, (fault.first_symptom,))
@@ -204,7 +213,7 @@ class FaultDriver:
                 self.observe_fault()
 
     def observe_fault(self, until: Callable[[], bool] = lambda: False) -> None:
-        """Let a moment of the faults pass."""
+        """Observe the system for one interval while the faults last."""
         for link in self.history.links:
             self._messages.drive(link)
         # A failover may hide an outage later on. But a toxic disturbs the probes, so an outage
@@ -220,7 +229,10 @@ class FaultDriver:
                 Prober(self._observer).check_interlude()
 
     def pass_time(self) -> Iterator[None]:
-        """Yield around each step of `go_on`, which takes no time if a system acts on request."""
+        """Let one interval pass, and yield before and after each step of the system.
+
+        The system's `go_on` takes no time if it only acts on request, so this pauses for the rest.
+        """
         due = self._clock.now() + LOOK_INTERVAL_S
         yield
         for step in self._system.go_on():

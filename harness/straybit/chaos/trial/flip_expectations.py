@@ -74,7 +74,7 @@ def _fail_undetected(
 
 
 def describe_early_harm(findings: TrialFindings) -> str:
-    """Return the line about harm that begins the message of a missed detection, if there is any."""
+    """Return a line about harm, with which the message of a missed detection begins; or ""."""
     if findings.has_wrong_data or findings.crashed:
         return f"{next(describe_harm(findings))}\n"
     return ""

@@ -17,7 +17,10 @@ from straybit.waiting import waiting_for
 OUTRUN_TIMEOUT_S = 300.0
 OUTRUN_MEGABYTES = 200.0
 RECEIPT_TIMEOUT_S = 5.0
-"""A node may serve a copy before it logs that."""
+"""How long to wait for a node to log that it has installed a full copy.
+
+It may serve the copy before it logs that.
+"""
 RECEIPT_POLL_S = 0.2
 
 _NOBODY_AWAY = (
@@ -27,7 +30,7 @@ _NOBODY_AWAY = (
 
 
 def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) -> None:
-    """See `Trial.outrun_log`."""
+    """Write until the absent nodes need a full copy, for `Trial.outrun_log`."""
     if not (within_s > 0 and max_megabytes > 0):
         raise ValueError("`within_s` and `max_megabytes` of outrun_log must be more than 0")
     history, workloads = observer.history, observer.workloads
@@ -53,7 +56,7 @@ def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) ->
 
 
 def _plan(workloads: WorkloadSet, cut_off: set[str], *, max_bytes: float) -> Iterator[Outrun]:
-    """Yield one for each store or shard that has a node away. Raises UnsupportedError."""
+    """Yield an `Outrun` for each store or shard that has a node away. Raises UnsupportedError."""
     for workload in workloads:
         store = workload.store
         if not (away := sorted(cut_off.intersection(store.nodes))):
@@ -83,7 +86,7 @@ def _replicas_of(node: str, layout: StoreLayout) -> Collection[str]:
 
 
 def await_receipts(observer: Observer) -> None:
-    """Look in the output of each node that was left behind, since that time."""
+    """Wait until each node that was left behind has logged a full copy, or a refusal."""
     logs = {workload.store.name: workload.store.log for workload in observer.workloads or ()}
 
     def fetch(copy: FullCopy) -> bool:

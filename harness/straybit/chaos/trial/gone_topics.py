@@ -17,7 +17,7 @@ from straybit.chaos.workload.capabilities import SpotChecker
 def is_only_topic_missing(
     observer: Observer, choose_probes: Callable[[], Iterable[HealthProbe]], *, since: float
 ) -> bool:
-    """Return whether gone topics are all that the probes find, and note that in the history.
+    """Return whether missing topics are the only problem, and record that in the history.
 
     The other stores must show their writes from before `since`.
     """

@@ -131,12 +131,12 @@ class Guard(InstrumentedSystem):
 
     @override
     def apart(self) -> Self:
-        """See Managed. It runs one trial at a time."""
+        """Return this system itself, since it runs one trial at a time."""
         return self
 
     @override
     def with_checksum(self, checksum: str) -> System:
-        """See InstrumentedSystem. It sends no uploads of its own."""
+        """Return this system itself, since it sends no uploads of its own."""
         return self
 
     @override
@@ -201,7 +201,7 @@ class Guard(InstrumentedSystem):
 
     @override
     def has_unsent_traffic(self) -> bool:
-        """See InstrumentedSystem. That depends on the uploads of this trial."""
+        """Return whether this trial's uploads have kinds that were not sent yet."""
         return InstrumentedSystem.has_unsent_traffic(self)
 
     @override
@@ -305,7 +305,7 @@ class Guard(InstrumentedSystem):
         return self._system.replay_command(flips, budgets)
 
     def why_no_alarm(self) -> str:
-        """Raise UnsupportedError."""
+        """Raise UnsupportedError, since only the model of S3 has alarms."""
         raise UnsupportedError(
             "only the model of S3 has alarms; use expect_detected(by=NAME) for your own checks"
         )

@@ -11,7 +11,7 @@ from enum import Enum, auto
 
 
 class TrialState(Enum):
-    """Where a trial stands."""
+    """The state of a trial in its lifecycle."""
 
     NEW = auto()
     FAULTY = auto()
@@ -57,7 +57,7 @@ RUNNING = frozenset({FAULTY, REVERTED, RECOVERING, EXPERIMENTING})
 
 
 def describe_refusal(event: TrialEvent) -> str:
-    """Say why the table has no transition for an event."""
+    """Return the error message for an event that the trial's state does not allow."""
     if event is BEGIN:  # the old receipts still exist, and would be mistaken for new ones
         return "this trial has already run; create a new one for each `with` block"
     return "this trial has not begun; use it in a `with` statement"

@@ -92,7 +92,10 @@ class MessageWatch:
             )
 
     def watch_until(self, condition: Callable[[], bool], within_s: float) -> bool:
-        """Wait, and compare the state meanwhile: the next message may overwrite the damage."""
+        """Wait for a condition, and compare the state meanwhile.
+
+        The next message may overwrite the damage.
+        """
 
         def look_and_check() -> bool:
             self._look_if_due()

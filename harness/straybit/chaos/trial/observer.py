@@ -48,7 +48,7 @@ from straybit.target import Answer, Backend, State, Step
 from straybit_faults.receipt import Receipt
 
 MAX_CLOCK_ERROR_S = 5.0
-"""A receipt from this long before or after its trial is on a clock that was never measured."""
+"""How far outside its trial a receipt's time may be before the proxy's clock counts as wrong."""
 MAX_SAMPLES = 1_000
 """How many different states from the background are kept between two comparisons."""
 
@@ -79,9 +79,9 @@ class Observer:
         self.stage = TrialStage.FAULT
         self.workloads: WorkloadSet | None = None
         self.data_watches: list[DataWatch] = []
-        """Those outside the stores. The `workloads` have the others."""
+        """The watches of the user's data outside the stores. The `workloads` have the others."""
         self.update_watch: UpdateWatch | None = None
-        """Takes the place of those, and of the watches of tables, in a trial with an update."""
+        """The watch that replaces `data_watches` and those of tables, in a trial with an update."""
         self._system = subject.system
         self._backend = subject.backend
         self._log = log
@@ -113,7 +113,7 @@ class Observer:
             history.left_out = tuple(uploads.describe_left_out())
 
     def use_workload(self, start: WorkloadStart) -> None:
-        """Let the history follow a workload."""
+        """Record a started workload, and its stores, in the history."""
         self.workloads = start.workloads
         self.history.why_no_data = start.why_none
         if start.workloads is not None:
@@ -338,11 +338,11 @@ class Observer:
     # -- the services and the machine --------------------------------------------------------------
 
     def fetch_exits(self) -> None:
-        """Update the exits."""
+        """Update the history's list of the services that have exited."""
         self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
 
     def fetch_hindrances(self) -> None:
-        """Look at the nodes that the last round of probes has found not to be up."""
+        """Record what may hold up the nodes that the last round of probes found not to be up."""
         history = self.history
         failures = history.probes[-1].failures
         nodes = dict.fromkeys(one.node for one in failures if one.node and one.kind in NOT_UP)
@@ -408,7 +408,7 @@ class Observer:
         history.servers = {service: self._backend.server(service) for service in sorted(services)}
 
     def fetch_all(self) -> None:
-        """Update everything that the system only has to be asked for."""
+        """Update all parts of the history that need no waiting, such as receipts and notices."""
         history = self.history
         self.fetch_receipts()
         missed = [fault for fault, period in self._periods.items() if not period.receipts]

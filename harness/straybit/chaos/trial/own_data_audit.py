@@ -15,14 +15,17 @@ from straybit.chaos.workload.protocol import Audit
 
 INTERVAL_S = 0.3
 EXPLANATION_S = 11.0
-"""How long a loss beside other clients may lack an explanation.
+"""How long to wait for an explanation of a loss, if other clients use the store.
 
 PostgreSQL publishes the counts of an idle session only after 10 s.
 """
 
 
 def audit_own_data(observer: Observer, audit: Audit, deadline: Deadline) -> None:
-    """Put a check of each store into the history. Data may come back until the `deadline`."""
+    """Check the user's data in each store, and put the results into the history.
+
+    Data may come back until the `deadline`.
+    """
     history = observer.history
     checks = {check.store: check for check in history.own_data}
     in_stores = [] if observer.workloads is None else observer.workloads.data_watches

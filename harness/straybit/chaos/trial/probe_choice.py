@@ -26,7 +26,7 @@ class ProbeChoice:
         self.state = HealthProbe("state", lambda: observer.read_state().failures)
 
     def for_symptoms(self) -> list[HealthProbe]:
-        """Return those that can notice a fault."""
+        """Return the probes that can notice a fault."""
         probes = [one for one in self._system.health_probes(is_disrupted=True) if one.is_symptom]
         symptoms = _independent(probes)
         if not self._system.has_tests_own_probe:  # that one alone says what is broken
@@ -41,17 +41,20 @@ class ProbeChoice:
         return [*symptoms, *self._observer.probes_of_faults()]
 
     def for_dependents(self, since: float) -> list[HealthProbe]:
-        """Return those of the dependents that a fault has spared."""
+        """Return the probes of the dependents that no fault has taken away."""
         away = set(map(short_name, self._observer.cut_off()))
         probes = self._system.health_probes(is_disrupted=True, since=since)
         return [probe for probe in probes if probe.dependent and probe.dependent not in away]
 
     def for_interlude(self) -> list[HealthProbe]:
-        """Return those that show a node's return between two faults."""
+        """Return the probes that show a node's return between two faults."""
         return self._with_state(_independent(self._all()))
 
     def for_recovery(self, extra: Sequence[HealthProbe]) -> list[HealthProbe]:
-        """Return all. Those of dependents come last, so that their failure clears the stores."""
+        """Return all probes, for the recovery.
+
+        Those of dependents come last, so that their failure shows that the stores work.
+        """
         probes = self._all()
         dependents = [probe for probe in probes if probe.dependent]
         if dependents and (self._system.has_tests_own_probe or not self._observer.is_whole()):
@@ -75,7 +78,7 @@ class ProbeChoice:
         return [*observer.probes_of_faults(), *_independent(of_system), *of_stores, *dependents]
 
     def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
-        """Add the state just before the probes that could repair it."""
+        """Insert the probe of the state just before the probes that could repair the state."""
         readers = [probe for probe in probes if not probe.overwrites]
         writers = [probe for probe in probes if probe.overwrites]
         return [*readers, self.state, *writers]

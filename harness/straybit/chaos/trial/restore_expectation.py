@@ -12,7 +12,10 @@ from straybit.chaos.trial.failures import fail, void
 
 
 def check_lost_time(history: TrialHistory, limit_s: float) -> None:
-    """Raise TrialFailed if a restore lost more, and InvalidTrial if that could not have shown."""
+    """Raise TrialFailed if a restore lost more than `limit_s` seconds of writes.
+
+    Raise InvalidTrial if such a loss could not have shown.
+    """
     if not (restores := find_restores(history)):
         void(history, "straybit has written nothing, so the lost time is not known")
     for restore in restores:

@@ -63,7 +63,7 @@ def check_repaired(findings: TrialFindings, within_s: float) -> None:
 
 
 def with_suggested_checks(message: str, findings: TrialFindings) -> str:
-    """Add advice to a failure that may be a node's refusal of a file, which no pattern names."""
+    """Add suggested checks to a failure that may be a node's refusal of a damaged file."""
     if not findings.rots or findings.has_wrong_data:
         return message
     return "\n".join([message, *findings.history.suggested_checks])

@@ -1,4 +1,4 @@
-"""Lead nodes to the damage on their disks, and write what they do into the history."""
+"""Make nodes read the damage on their disks, and record how they react."""
 
 from __future__ import annotations
 
@@ -129,7 +129,7 @@ class RotWatch:
                 rot.reads_without_node = tuple(damage.read_without_node())
 
     def _has_caught_up(self, findings: RotFindings) -> bool:
-        """Return False while a read lacks data, unless that has already taken the whole budget."""
+        """Return whether no read lacks data any more, or the budget for that is used up."""
         rounds = findings.rot.rounds
         if any(probes.reads_with(ReadResult.WRONG) for probes in rounds):
             return True
@@ -144,7 +144,10 @@ class RotWatch:
         return not lacking or rounds[-1].began >= since + self._history.budgets["recovered"]
 
     def wait_until(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
-        """Run rounds until each file is done, or its node is down. A busy machine gets longer."""
+        """Probe and read until each damaged file `is_done`, or its node is down.
+
+        A busy machine gets longer.
+        """
         history = self._history
 
         def is_pending() -> bool:

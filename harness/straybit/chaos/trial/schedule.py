@@ -26,11 +26,14 @@ class PlanChange:
     faults: Sequence[Fault]
     is_end: bool
     awaits_recovery: bool = False
-    """Whether this is instead a wait for the recovery from them. The clock then starts again."""
+    """Whether this change is a wait for the recovery from the faults.
+
+    The clock then starts again.
+    """
 
 
 class Schedule:
-    """The changes that are still to come. `slow_motion` stretches their times."""
+    """The timed changes of a plan that are still to come. `slow_motion` stretches their times."""
 
     def __init__(self, plan: Iterable[BoundStep], slow_motion: int) -> None:
         self.changes: deque[PlanChange] = deque()

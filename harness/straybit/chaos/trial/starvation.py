@@ -1,4 +1,4 @@
-"""Tell a failed test from one whose means failed: straybit's proxy, its clients or the engine.
+"""Tell a failed test from a failure of straybit's proxy, its clients or the engine.
 
 A trial judges its own validity. This is for errors that the rest of a test raises.
 """
@@ -74,7 +74,7 @@ class StarvationWatch:
 
 
 def find_engine_failure(backend: Backend, earlier_exits: int) -> str:
-    """Return how the way to the containers has failed after that many exits, or ""."""
+    """Return how the engine connection failed, ignoring the first `earlier_exits` exits; or ""."""
     for exit in backend.exits()[earlier_exits:]:
         if exit.service == ENGINE:
             return exit.host

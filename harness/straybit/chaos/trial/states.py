@@ -14,7 +14,7 @@ class Lacking(dict[str, object]):
 
 
 class Unreadable(dict[str, object]):
-    """The state of a service that was asked in vain. It may have answered with this `error`."""
+    """The state of a service that could not be read. It may have answered with this `error`."""
 
     def __init__(self, error: str) -> None:
         super().__init__()

@@ -63,7 +63,10 @@ class TrialSteps:
 
     @property
     def stopped(self) -> set[str]:
-        """The nodes that it stops at the same time or in a roll. A timed plan may fail over."""
+        """The nodes that the trial stops at the same time, or in a roll.
+
+        A timed plan may fail over.
+        """
         faults = [one for one in self.faults if one.comes_last or one.takes_turns] + self.untimed
         stops = (fault for fault in faults if fault.halts and not self.damages_files)
         return {service for fault in stops for service in fault.services}
