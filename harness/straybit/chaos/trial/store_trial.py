@@ -89,7 +89,10 @@ class StoreTrial(Phases):
         self._was_available = True
 
     def _confirm_available(self) -> None:
-        """Hold the faults if writes have failed again, since a new leader may close connections."""
+        """Wait again until writes succeed, if the test has called `expect_available`.
+
+        They may have failed again, since a new leader may close connections.
+        """
         if self._was_available and (within_s := self.history.available_within_s):
             await_available(self._observer, within_s, meanwhile=self._driver.observe_fault)
 
@@ -115,7 +118,7 @@ class StoreTrial(Phases):
         self._expect_promise(Promise.FRESH_READS)
 
     def expect_fresh_listings(self) -> None:
-        """Check the same as `expect_fresh_reads` for each key in the listings of S3.
+        """Check that no listing of S3 missed a write that was acknowledged before it began.
 
         This needs `workload="mixed"`.
         """
@@ -173,7 +176,7 @@ class StoreTrial(Phases):
         require_workload(self.history, method)
 
     def _check_workload(self) -> None:
-        """Check what the block has expected of the whole time of the fault."""
+        """Check the expectations of the block that cover the whole time of the fault."""
         history = self.history
         if self._was_available and history.available_within_s and history.reverted:
             check_available(history, history.available_within_s, until=history.reverted)

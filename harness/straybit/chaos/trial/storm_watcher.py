@@ -1,4 +1,4 @@
-"""How a storm tells its progress."""
+"""The callbacks through which a storm reports its progress."""
 
 from __future__ import annotations
 
@@ -7,16 +7,22 @@ from straybit.journal.storms import StormRecord
 
 
 class StormWatcher:
-    """Ignores every event. The record is the same object throughout, and grows."""
+    """A receiver of a storm's events. This base class ignores them all.
+
+    The storm's record is the same object throughout, and grows.
+    """
 
     def storm_began(self, storm: StormRecord) -> None:
-        """The first round is next."""
+        """Handle the start of a storm, before its first round."""
 
     def round_began(self, storm: StormRecord, plan: str) -> None:
-        """The round after those in the record has begun."""
+        """Handle the start of a round, which is not in the record yet."""
 
     def round_ended(self, storm: StormRecord, trial: Trial) -> None:
-        """The record has a new round. Its `trial` has no record if it could not begin."""
+        """Handle the end of a round, which is now in the record.
+
+        Its `trial` has no record if it could not begin.
+        """
 
     def storm_ended(self, storm: StormRecord) -> None:
-        """The storm is over, for whatever reason, and no fault is left."""
+        """Handle the end of a storm, for whatever reason. No fault is active any more."""

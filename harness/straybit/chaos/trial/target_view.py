@@ -111,13 +111,16 @@ class TargetView(Guard):
 
     @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """See InstrumentedSystem. Raises InvalidTrial if uploads fail without them."""
+        """Prepare for more flips, and plan the uploads that carry them.
+
+        Raises InvalidTrial if the uploads fail even without the flips.
+        """
         super().add_flips(flips)
         if self._workload is None and (failures := self._plan_uploads(flips)):
             raise InvalidTrial(failures[0])
 
     def _plan_uploads(self, flips: Sequence[Flip] = ()) -> tuple[str, ...]:
-        """Add to `uploads`, and return what went wrong when they were tried without a fault."""
+        """Plan further uploads, and return how they failed when tried without a fault."""
         self.uploads = self.uploads or GeneratedTraffic(self.backend.clock.now)
         plan = partial(
             plan_uploads,
@@ -145,7 +148,10 @@ class TargetView(Guard):
 
     @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
-        """See InstrumentedSystem. The history names the dependents even if nothing probes them."""
+        """Return the system's probes and those of S3, or the test's own probe instead.
+
+        The probes of dependents are always included, so that the history can name them.
+        """
         probes = list(super().health_probes(is_disrupted=is_disrupted, since=since))
         if self._custom_probe is not None:
             dependents = [probe for probe in probes if probe.dependent]

@@ -105,7 +105,7 @@ class Trial(StoreTrial):
 
     @property
     def summary(self) -> str:
-        """The name of its first fault."""
+        """The name of the trial's first fault."""
         return next(iter(self.faults), "the workload alone")
 
     def __enter__(self) -> Self:
@@ -250,7 +250,7 @@ class Trial(StoreTrial):
 
     @override
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
-        """See Phases; the record also has the expected outcome."""
+        """Judge the trial, and return its record, with the outcome that the test expects."""
         self.record = with_expected(super().finish(sticky=sticky), self._expected)
         self._suggest_checks()
         return self.record
@@ -330,7 +330,7 @@ class Trial(StoreTrial):
         check_repaired(self._findings(), within_s)
 
     def _watch_rot(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
-        """Wait for something that a test expects. A finished trial is then judged again."""
+        """Wait until each damaged file `is_done`. A finished trial is then judged again."""
         if not self._is_judged:
             self._driver.finish_plan()
             self._rot_watch.wait_until(is_done, timeout_s)

@@ -67,7 +67,7 @@ class Trials(SharedState):
     accepted: set[Risk] = field(default_factory=set)
     """What the test has passed to `cluster.accept_risk`."""
     asides: list[Trial] = field(default_factory=list)
-    """The trials in `made` that only answered a question, and are no part of the test's result."""
+    """The trials in `made` that only answered a question, and do not affect the result."""
     update_notes: list[str] = field(default_factory=list)
     """What `cluster.rehearse_update` has found out, apart from its verdict."""
 
@@ -171,11 +171,17 @@ class Trials(SharedState):
 
     @property
     def gives_advice(self) -> bool:
-        """Whether this is a test of a user's system. The model's harm has known causes."""
+        """Whether a failure gets advice, as it does in a test of a user's system.
+
+        The model's harm has known causes.
+        """
         return self.unnamed is not None and not self.system.is_own
 
     def first_unaccepted(self, failure: TrialFailed) -> TrialFailed | None:
-        """Return the failure that has ended a test, or an earlier one. None if all are accepted."""
+        """Return the first failure of a test that is not accepted, or None if all are.
+
+        None if all are accepted.
+        """
         candidates = (failure, *(self.unnamed or {}).values())
         return next((one for one in candidates if not is_accepted(one, self.accepted)), None)
 

@@ -61,7 +61,10 @@ def describe_unexpected(
 def describe_undetected(
     findings: TrialFindings, by: str | None, within_s: float, *, advice: Mapping[str, str]
 ) -> str:
-    """Say which messages the check `by` has missed. `advice` is given by check."""
+    """Describe the changed messages that the check `by` has missed.
+
+    `advice` has a hint for each check, by its name.
+    """
     if by is None:
         return f"a flipped message was not detected within {within_s:g} s"
     receipts = findings.detection.receipts

@@ -64,13 +64,16 @@ def _probing(observer: Observer) -> list[TrafficProbe]:
 
 
 def has_lost_writes(observer: Observer, before: float) -> bool:
-    """Read while the workloads run. Return whether no node has some write from `before`."""
+    """Return whether some write from `before` is on no node, while the workloads run."""
     workloads = SpotChecker.among(observer.workloads or ())
     return any(workload.is_lost_everywhere(before) for workload in workloads)
 
 
 def find_lag(observer: Observer, since: float) -> list[Problem]:
-    """Read while the workloads run. Return each node that lacks a write from before `since`."""
+    """Return a problem for each node that lacks a write from before `since`.
+
+    This reads while the workloads run.
+    """
     fault_at = max(period.began for period in observer.history.periods)
     return [
         problem

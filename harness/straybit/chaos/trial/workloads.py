@@ -42,7 +42,7 @@ from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
 SEED_TIMEOUT_S = 15.0
 """How long a system without a fault may take to store the first data, and again to copy it."""
 HURRIED_SEED_TIMEOUT_S = 1.0
-"""The same while a fault is active."""
+"""The time for storing the first data, and again for copying it, while a fault is active."""
 
 
 @dataclass(frozen=True)
@@ -55,12 +55,15 @@ class WorkloadStart:
 
 
 BeginWorkload = Callable[[bool], WorkloadStart]
-"""Takes whether an `UpdateWatch` has the tables."""
+"""A function that starts the workloads. It takes whether an `UpdateWatch` has the tables."""
 
 
 @dataclass
 class StormLoad:
-    """What a storm tells its workloads. `seconds` is 0 if it is limited by its rounds."""
+    """The settings that a storm passes to its workloads.
+
+    `seconds` is 0 if it is limited by its rounds.
+    """
 
     seconds: float
     dice: random.Random
@@ -80,12 +83,12 @@ class Workloads:
         self.stores: Callable[[], Sequence[Store]] = tuple
         self.current: WorkloadSet | None = None
         self.max_writes = MAX_WRITES
-        """The limit for each trial and store. With 0, there is no workload."""
+        """The most writes for each trial and store. With 0, there is no workload."""
         self.seed_timeout_s = SEED_TIMEOUT_S * slow_motion
         self.dice = random.Random(0)
-        """Chooses the operations of workloads that have a choice."""
+        """The random generator that chooses the operations of the workloads."""
         self.fails_on_early_loss = True
-        """If false, a loss before the faults only leaves a trial without a verdict."""
+        """Whether a loss before the faults fails the trial. Otherwise, it has no verdict."""
         self.is_replayable = False
         """Whether `straybit replay` runs the same workload."""
         self.check_last: Callable[[WorkloadSet | None], None] = lambda _: None
@@ -168,7 +171,7 @@ class Workloads:
     def reserved(
         self, choice: WorkloadChoice = None, *, stopped: Collection[str] = ()
     ) -> Iterator[BeginWorkload]:
-        """End the current workload for a new trial, and yield what begins the trial's own.
+        """End the current workload, and yield a function that starts a new trial's own.
 
         `stopped` are the nodes that this trial stops.
         """
@@ -294,7 +297,7 @@ class Workloads:
         return self._start(resumed, earlier.surveys, earlier.data_watches)
 
     def check_and_end(self) -> None:
-        """Like `end`, but raise TrialFailed for harm that no trial has judged."""
+        """Stop the current workload, and raise TrialFailed for harm that no trial has judged."""
         workload = self.current
         self.end()
         if not self._log.active:

@@ -18,11 +18,17 @@ from straybit.chaos.history.packing import pack, unpack
 T = TypeVar("T")
 
 WRITES_PER_PART = 10_000
-"""The last round reads about this many at a time. It stops for an audit if as many look wrong."""
+"""How many archived writes the last round reads at a time.
+
+It stops for an audit if as many look wrong.
+"""
 
 
 class Archive:
-    """The writes of keys that nothing will write again. A sample has `sample_size` keys."""
+    """An archive of the writes to keys that nothing will write again.
+
+    A sample has `sample_size` keys.
+    """
 
     def __init__(self, sample_size: int) -> None:
         self._sample_size = sample_size
@@ -31,11 +37,11 @@ class Archive:
 
     @property
     def has_unread(self) -> bool:
-        """Whether `sweep` has yet to read some of it."""
+        """Whether `sweep` has yet to read some of the archived writes."""
         return bool(self._unread)
 
     def add(self, writes: Sequence[Operation], dice: random.Random) -> None:
-        """Add all writes of some keys."""
+        """Archive all writes of some keys."""
         by_key = defaultdict(list)
         for write in writes:
             by_key[write.key].append(write)
@@ -51,7 +57,10 @@ class Archive:
     def sweep(
         self, find_suspects: Callable[[Sequence[Operation]], Collection[str]]
     ) -> list[Operation]:
-        """Hand all writes to a function that reads them. Return those of the keys that it names."""
+        """Pass the archived writes, part by part, to a function that finds suspect keys.
+
+        Return the writes of those keys.
+        """
         suspects: list[Operation] = []
         while self._unread and len(suspects) < WRITES_PER_PART:
             part: list[Operation] = []
@@ -67,7 +76,7 @@ def writes_of(keys: Collection[str], writes: Iterable[Operation]) -> list[Operat
 
 
 def _spread(items: Sequence[T], size: int, dice: random.Random) -> list[T]:
-    """Take one from each of `size` equal parts."""
+    """Return one random item from each of `size` equal parts of a list."""
     if len(items) <= size:
         return list(items)
     bounds = [len(items) * part // size for part in range(size + 1)]

@@ -22,12 +22,12 @@ class Capability(Workload):
 
     @classmethod
     def among(cls, workloads: Iterable[Workload]) -> list[Self]:
-        """Return the workloads that have it."""
+        """Return the workloads that have this capability."""
         return [workload for workload in workloads if isinstance(workload, cls)]
 
 
 class ValueWriter(Capability):
-    """Writes `values` at which faults of data can aim."""
+    """A workload that writes `values` at which faults of data can aim."""
 
     values: UniqueValues
 
@@ -41,7 +41,7 @@ class ValueWriter(Capability):
 
 
 class FlipFollower(Capability):
-    """For a flip of a write, whose changed copy the audit may not read."""
+    """A workload that can read a flipped write's changed copy, which the audit may miss."""
 
     @abstractmethod
     def follow_flip(self, receiver: str) -> None:
@@ -49,28 +49,28 @@ class FlipFollower(Capability):
 
 
 class Rusher(Capability):
-    """For a kill, which should meet writes in progress."""
+    """A workload that can write faster, so that a kill meets writes in progress."""
 
     @abstractmethod
     def rushing(self) -> AbstractContextManager[None]:
-        """Return a context manager in which it works harder."""
+        """Return a context manager in which the workload writes faster."""
 
 
 class SurvivorWatcher(Capability):
-    """For bit rot, in a store that must fail over if a node refuses a damaged file."""
+    """A workload that can check for a failover when a node refuses a damaged file."""
 
     @abstractmethod
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
-        """Return a check that the other nodes work as they must."""
+        """Return a function that tells whether the nodes that are not `down` work."""
 
 
 class TrafficProbe(Capability):
-    """Its steady traffic notices a fault, and the recovery from it."""
+    """A workload whose steady traffic can notice a fault, and the recovery from it."""
 
     @property
     @abstractmethod
     def is_probe(self) -> bool:
-        """Whether that shows something that the system's own probes do not."""
+        """Whether the steady traffic shows anything that the system's own probes do not."""
 
     @abstractmethod
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[Problem]:
@@ -85,15 +85,18 @@ class TrafficProbe(Capability):
 
 
 class SpotChecker(Capability):
-    """Can check its data outside an audit."""
+    """A workload that can check its data outside an audit."""
 
     @abstractmethod
     def find_lag(self, fault_at: float, *, since: float) -> Iterable[Problem]:
-        """Read during the traffic. Return each node that lacks a write from before `since`."""
+        """Return a problem for each node that lacks a write from before `since`.
+
+        This reads while the traffic goes on.
+        """
 
     @abstractmethod
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
-        """Return a check that the other nodes show all that they will ever get without these."""
+        """Return a check that the surviving nodes show all the data that they will ever get."""
 
     @abstractmethod
     def find_new_harm(self) -> Iterable[str]:

@@ -21,7 +21,7 @@ WorkloadChoice = str | Sequence[str] | None
 
 WORKLOADS: tuple[WorkloadType, ...] = (WriteOnce, HotKeys, Messages, Transactions)
 BY_NAME = {workload.name: workload for workload in WORKLOADS if workload.name}
-"""Those that a test has to ask for."""
+"""The workloads that a test has to ask for, by name."""
 _REHEARSALS: dict[WorkloadType, type[Rehearsal]] = {
     WriteOnce: KeyRehearsal,
     Messages: MessageRehearsal,
@@ -37,11 +37,11 @@ def names_in(choice: WorkloadChoice) -> tuple[str, ...]:
 
 
 def usual_workloads(store: Store) -> list[WorkloadType]:
-    """Return those that every trial runs on a store."""
+    """Return the workloads that every trial runs on a store."""
     return [workload for workload in WORKLOADS if not workload.name and workload.suits(store)]
 
 
 def rehearsal_for(store: Store, clock: WorkloadClock) -> Rehearsal:
-    """Return the way to try a store, which must have a usual workload."""
+    """Return the rehearsal that tries out a store, which must have a usual workload."""
     workload = usual_workloads(store)[0]
     return _REHEARSALS[workload](store, clock)

@@ -13,7 +13,10 @@ S3_UPLOAD = "PUT /*/*"
 """The identity of a request that uploads an object."""
 S3_DOWNLOAD = "GET /*/*"
 MIN_RATE = 0.0001
-"""The lowest rate. Finding a key that it selects takes `1 / rate` hashes."""
+"""The lowest share of uploads that a faulty balancer may change.
+
+Finding a key that it selects takes `1 / rate` hashes.
+"""
 
 
 class ChangedBodies(msgspec.Struct, frozen=True):

@@ -53,6 +53,9 @@ def find_object_store(endpoints: S3Endpoints, clock: WorkloadClock) -> list[Stor
 
 
 def _is_complete(store: Store) -> bool:
-    """Return False if some of its writes could only be read through another store's nodes."""
+    """Return whether a store's own nodes can read what is written through them.
+
+    If not, some of its writes could only be read through another store's nodes.
+    """
     paths = (store.path, store.application_path)
     return all(bool(path.writers) == bool(path.readers) for path in paths)

@@ -90,7 +90,7 @@ class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class _ReportingS3(S3):
-    """A client that reports each upload that the server refuses for its checksum."""
+    """An S3 client that reports each upload that the server refuses for its checksum."""
 
     def __init__(
         self, endpoint: S3Endpoint, mode: Mode, timeout_s: float, report: Callable[[Notice], None]
@@ -185,7 +185,10 @@ class S3Endpoints:
         return [name for name, endpoint in self.by_service.items() if endpoint.uploads]
 
     def endpoint(self, service: str) -> str:
-        """See S3Service."""
+        """Return the URL that leads to a service through the proxy.
+
+        Raises UnsupportedError if no service speaks S3, and FlipIdError for an unknown one.
+        """
         if not self.by_service:
             raise UnsupportedError(f"no service is known to speak S3; {self.how_to_add}")
         if service not in self.by_service:
@@ -194,11 +197,11 @@ class S3Endpoints:
         return self.by_service[service].url
 
     def endpoints(self) -> dict[str, str]:
-        """See S3Service."""
+        """Return the URL of each service that speaks S3."""
         return {name: endpoint.url for name, endpoint in self.by_service.items()}
 
     def routes(self, mode: Mode) -> dict[str, S3Route]:
-        """See S3Service."""
+        """Return the route to each service, for clients of one mode."""
         return {
             name: S3Route(endpoint.link, partial(self.connect, name, mode), self.server_count)
             for name, endpoint in self.by_service.items()
@@ -219,7 +222,7 @@ class S3Endpoints:
             return find_failures({service: self._probe(service) for service in services})
 
     def probe_every_server(self, services: list[str]) -> list[Problem]:
-        """Like `probe`, but repeat the upload for each server, in case these take turns.
+        """Probe each service with one upload for every server, in case these take turns.
 
         Uploads that alternate with reads would miss a server that refuses only writes,
         as one of MinIO can after a restart, even while it reports that it is ready.
@@ -269,7 +272,10 @@ class S3Endpoints:
         self._with_bucket.clear()
 
     def key_space(self, service: str, checksum: str, *, prefix: str, seed: int) -> KeySpace:
-        """Return new keys for a service. A probe must have created the bucket."""
+        """Return a new key space for uploads through a service.
+
+        A probe must have created the bucket.
+        """
         clients = {self.by_service[service].link: self._shared_client(service, checksum)}
         others = {
             endpoint.link: self._shared_client(name, checksum, is_aside=True)
@@ -286,7 +292,7 @@ class S3Endpoints:
         )
 
     def rehearsal(self, service: str, checksum: str) -> KeySpace:
-        """Return new keys that leave the keys and connections of trials as they are."""
+        """Return a key space for trying uploads, apart from the keys and connections of trials."""
         s3 = self._shared_client(service, checksum, is_aside=True)
         prefix = f"unchanged-{next(self._rehearsals)}"
         return KeySpace({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)
@@ -357,7 +363,10 @@ class S3Endpoints:
             self._store.close()
 
     def _shared_client(self, service: str, checksum: str, *, is_aside: bool = False) -> S3:
-        """Return a client. One `is_aside` has other connections, since flips may count those."""
+        """Return the shared S3 client for a service and a checksum.
+
+        With `is_aside`, it has separate connections, since flips may count connections.
+        """
         name = (service, checksum, is_aside)
         if name not in self._shared_clients:
             self._shared_clients[name] = self.connect(service, CHECKSUMS[checksum])

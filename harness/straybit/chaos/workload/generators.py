@@ -41,7 +41,9 @@ class UploadKind(StrEnum):
 
 @dataclass(eq=False)
 class KeySpace:
-    """The keys of one customer, whose `clients` lead to one store. Clients are given by link.
+    """A set of object keys in one bucket, with the `clients` that lead to its store.
+
+    Clients are given by link.
 
     `prefix` must be used only once in the life of the bucket.
     The bodies do not depend on it, so a replay flips the same bit of the same body.
@@ -57,7 +59,7 @@ class KeySpace:
     others: Mapping[str, S3] = field(default_factory=dict)
     read_count: int = 1
     left_out: dict[UploadKind, str] = field(default_factory=dict)
-    """The kinds that are not sent, each with the reason."""
+    """The kinds of upload that are not sent, each with the reason."""
 
     def __post_init__(self) -> None:
         self._key_numbers = itertools.count()
@@ -73,7 +75,7 @@ class KeySpace:
         return f"{self.prefix}/{next(self._key_numbers)}"
 
     def new_body(self, kind: UploadKind) -> bytes:
-        """Return the next body."""
+        """Return the body for the next upload of this kind."""
         size = LARGE_BYTES if kind is UploadKind.LARGE else OBJECT_BYTES
         return payload(self.seed, "", size, next(self._body_numbers))
 
@@ -142,7 +144,7 @@ class BalancerAim:
         return max(self.min_servers, *(len(changed.links) for changed in self.changed.values()))
 
     def new_keys(self, space: KeySpace, count: int, hit_in: Direction | None) -> list[str]:
-        """Return keys for one server after the other, which the fault changes in that direction."""
+        """Return new keys that go to each server in turn, and that the fault hits in `hit_in`."""
         keys = []
         for server in itertools.islice(itertools.cycle(range(self.server_count)), count):
             key = space.new_key()
@@ -177,7 +179,7 @@ def through_balancer(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer],
 
 
 def _special_uploads(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer], list[Transfer]]:
-    """Return the uploads before and during the fault.
+    """Return the overwrites, large and multipart uploads to send before and during the fault.
 
     Those of one kind follow each other, so that servers that take turns all get one.
     Servers that are chosen by key are taken to be alike, so only one of them gets each kind.

@@ -15,17 +15,19 @@ from straybit.chaos.workload.pacer import Lane, Signal, WorkloadClock
 from straybit.chaos.workload.unique_values import UniqueValues
 
 WRITERS = 3
-"""For each store, unless more nodes take writes."""
+"""How many writers each store gets, unless more of its nodes take writes."""
 MAX_WRITERS = 64
-"""For all stores, together with those whose last write still hangs."""
+"""The most writers for all stores together, including those whose last write hangs."""
 PAUSE_S = 0.005
 MAX_THROUGH_APPLICATION = 200
-"""Each may take a process to read back."""
+"""The most hurried writes through an application. Each may take a process to read back."""
 
 
 @contextmanager
 def hurrying(written: Sequence[UniqueValues], lane: Lane, clock: WorkloadClock) -> Iterator[None]:
-    """Write during the block. Its end waits for no write, since the last ones hang.
+    """Write to each store without pauses during the block.
+
+    Its end waits for no write, since the last ones hang.
 
     Objects are left alone: their syncs would commit the names of all files before them.
     """

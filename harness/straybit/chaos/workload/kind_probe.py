@@ -24,7 +24,7 @@ class Attempt:
 
 
 Send = Callable[[Sequence[str]], Iterable[Attempt]]
-"""Gets the nodes that are still awaited, and returns new attempts.
+"""A function that tries an operation through the given nodes, and returns the attempts.
 
 It may return those of the steady traffic, and send nothing.
 """
@@ -40,7 +40,7 @@ class Duty:
     _: KW_ONLY
     required: Sequence[str] = ()
     max_failures: int = 1
-    """How many failures of a node chance cannot explain."""
+    """How many failures of a node are too many to be chance."""
     noun: str = ""
     """What messages call the operation, if its kind does not say enough."""
     store: str = ""
@@ -56,13 +56,13 @@ class KindProbe:
 
     @property
     def accepting(self) -> list[str]:
-        """The nodes through which it has worked."""
+        """The nodes through which the operation has worked."""
         nodes = {attempt.node for attempt in self._attempts if not attempt.error}
         return [node for node in self._duty.nodes if node in nodes]
 
     @property
     def problems(self) -> list[Problem]:
-        """Each way in which the duty is not met."""
+        """A problem for each way in which the operation does not work where it must."""
         kind = self._duty.noun or self._duty.kind
         is_write = kind in (Kind.ADD, Kind.PUT, Kind.SEND)
         failure = partial(Problem, ProblemKind.FAILED_REQUEST, store=self._duty.store)

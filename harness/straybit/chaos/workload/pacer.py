@@ -86,7 +86,10 @@ class Lane:
 
 
 class Pacer:
-    """Runs the clients of all workloads. Each takes turns, and says when its next one is due."""
+    """A scheduler of the clients of all workloads.
+
+    Each takes turns, and says when its next one is due.
+    """
 
     def __init__(self, clock: Scheduler) -> None:
         self._clock = clock

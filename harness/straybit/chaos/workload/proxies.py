@@ -18,7 +18,9 @@ RETRY_INTERVAL_S = 0.3
 
 
 def admit_proxies(values: UniqueValues, *, timeout_s: float, cut_off: Collection[str]) -> None:
-    """Add those to the layout that take any write. Raises NotReadyError if one never has.
+    """Add the proxies that take writes to the workload's layout.
+
+    Raises NotReadyError if one never has.
 
     One that an earlier fault has broken is left out, so that the store can still be tested.
     """
@@ -48,7 +50,11 @@ def _find_obstacle(values: UniqueValues, proxy: UsersProxy) -> list[str]:
 
 
 def _why_elsewhere(values: UniqueValues, proxy: str) -> str:
-    """A write would create a table in any store. A message needs a topic that only ours has."""
+    """Return why a proxy seems to lead to another store, or an empty string.
+
+    A write would create a table in any store, so this reads first. A message needs a topic that
+    only our store has.
+    """
     try:
         with values.store.connection(proxy) as connection:
             if isinstance(connection, BatchReader) and not connection.read(values.acknowledged):
@@ -59,7 +65,10 @@ def _why_elsewhere(values: UniqueValues, proxy: str) -> str:
 
 
 def _write_round(values: UniqueValues, proxy: str, stage: TrialStage) -> Iterator[str]:
-    """Yield the error of each write. They meet every node, if those take turns."""
+    """Write several times through a proxy, and yield the error of each write.
+
+    The writes meet every node, if those take turns.
+    """
     for _ in range(len(values.store.nodes) + 1):
         yield values.write(proxy, stage).error
 

@@ -38,7 +38,7 @@ from straybit.quoting import gate
 
 MAX_ERROR_LENGTH = 200
 MAX_DIFFERENCES = 256
-"""A body that differs from an upload by more pairs of bytes is another object."""
+"""The most pairs of bytes by which a body may differ from an upload and be the same object."""
 
 _EVENTS = itertools.count(1)
 
@@ -49,7 +49,7 @@ def next_event() -> int:
 
 
 class OperationLog:
-    """Operations, including those that are still open. Thread-safe.
+    """A log of operations, including those that are still open. Thread-safe.
 
     With a `limit`, it keeps only that many of the latest ones.
     """
@@ -76,7 +76,10 @@ class OperationLog:
         return operation
 
     def retain(self, is_needed: Callable[[Operation], bool]) -> None:
-        """Forget all other operations. The next List through each node is logged whole."""
+        """Keep only the operations that are needed.
+
+        The next List through each node is logged whole.
+        """
         with self._lock:
             needed = filter(is_needed, self._operations.values())
             self._operations = {operation.invoked: operation for operation in needed}
@@ -93,7 +96,7 @@ class OperationLog:
             )
 
     def new_repeats(self, node: str, counts: Mapping[str, int]) -> dict[str, int]:
-        """Return the counts of this log's keys that are above 1, and above the node's so far."""
+        """Return the keys that a node has now shown more than once, and more often than before."""
         with self._lock:
             repeats = {}
             for key in self._written.intersection(counts):
@@ -107,7 +110,7 @@ class OperationLog:
             self._written.add(key)
 
     def stop_counting(self, keys: Iterable[str]) -> None:
-        """Undo `count_repeats_of`."""
+        """Leave these keys out of `new_repeats` from now on."""
         with self._lock:
             self._written.difference_update(keys)
 
@@ -125,7 +128,7 @@ class OperationLog:
 
 @dataclass(frozen=True)
 class Recorder:
-    """Logs requests with the members of `Operation` that it has itself."""
+    """A logger of requests, which copies its own fields into each `Operation`."""
 
     log: OperationLog
     now: Callable[[], float]
@@ -146,7 +149,7 @@ class Recorder:
         return replace(self, reading=next_event())
 
     def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:
-        """Call a client's `write`, and raise its errors."""
+        """Log a write of one key with a client's `write`, and raise its errors."""
         self.log.count_repeats_of(key)
         self.call(Put(key, sys.intern(digest_of(value))), partial(write, key, value))
 
@@ -192,7 +195,7 @@ class Recorder:
         keys: Collection[str],
         read: Callable[[Collection[str]], Mapping[str, bytes]],
     ) -> Mapping[str, bytes]:
-        """Call a client's `read`, and raise its errors."""
+        """Log a read of many keys with a client's `read`, and raise its errors."""
         operation = self._invoke(request)
         with self._logging_errors(operation):
             values = read(keys)
@@ -203,7 +206,7 @@ class Recorder:
         return values
 
     def send(self, s3: S3, request: S3Request) -> Reply:
-        """Send a request to S3."""
+        """Send a request to S3, log it, and return the reply."""
         return self.record(request, partial(_call, s3, request))
 
     def record(
@@ -284,7 +287,10 @@ class Recorder:
 
     @contextmanager
     def _logging_errors(self, *operations: Operation) -> Iterator[None]:
-        """An ordinary error does not prove that a request had no effect: it may have been sent."""
+        """Log any error of the block as the result of these operations, and raise it.
+
+        An ordinary error does not prove that a request had no effect: it may have been sent.
+        """
         try:
             yield
         except Exception as error:

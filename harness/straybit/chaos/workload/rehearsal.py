@@ -1,4 +1,7 @@
-"""What a target and `init` ask about a store before any trial. `catalog.py` chooses the class."""
+"""The interface for trying out a store before any trial, as a target and `init` do.
+
+`catalog.py` chooses the class.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class ShownValues(NamedTuple):
-    """A new value in each node's copy, as far as one was shown, and what went wrong."""
+    """A new value that each node's copy has shown, if any, and what went wrong."""
 
     by_node: Mapping[str, bytes]
     problem: str = ""
@@ -30,7 +33,10 @@ class Rehearsal(ABC):
 
     @abstractmethod
     def show_values(self, timeout_s: float) -> ShownValues:
-        """Write until each node shows some of that. Followers may refuse the writes."""
+        """Write until each node shows a new value, and return those values.
+
+        Followers may refuse the writes.
+        """
 
     @abstractmethod
     def is_erased_by(self, action: Callable[[], None], timeout_s: float) -> bool:

@@ -125,7 +125,7 @@ CHECKSUMS: dict[str, Mode] = {
     "none": MODES["2008-plain"],
     DEFAULT_CHECKSUM: MODES["today-default"],
 }
-"""The mode of a client that sends only this checksum.
+"""For each checksum, the mode of a client that sends only that one.
 
 By default, boto3 sends a CRC32 and signs a SHA-256.
 """
@@ -210,7 +210,7 @@ class Reply(msgspec.Struct, frozen=True):
 
 
 class S3Request(msgspec.Struct, frozen=True):
-    """A call of a client. `key` is empty for a bucket, and `body` is None for a file."""
+    """One request of an S3 client. `key` is empty for a bucket, and `body` is None for a file."""
 
     method: str
     bucket: str
@@ -385,7 +385,10 @@ class S3:
 
 
 def ignore_unverified_warning(**_: object) -> None:
-    """Silence urllib3 before each request, because pytest resets the filters for each test."""
+    """Silence urllib3's warning about unverified certificates before each request.
+
+    It has to be repeated, because pytest resets the filters for each test.
+    """
     warnings.filterwarnings("ignore", "Unverified HTTPS request is being made to host")
 
 
@@ -429,7 +432,10 @@ def _boto3_client(
 
 
 _SESSION_LOCK = threading.Lock()
-"""Threads may share a client, but only one thread at a time may create one."""
+"""A lock for creating clients.
+
+Threads may share a client, but only one thread at a time may create one.
+"""
 
 
 @functools.cache

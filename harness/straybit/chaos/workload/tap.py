@@ -15,14 +15,17 @@ from straybit.chaos.workload.s3_clients import S3, Reply, S3Request, S3Route
 from straybit.chaos.workload.traffic import count_reads, read_repeatedly
 
 MAX_UNANSWERED = 3
-"""After this many objects in a row without an answer, reading back gives up on an endpoint."""
+"""The number of unanswered reads in a row after which reading back skips an endpoint."""
 
 _ORIGIN: ContextVar[Origin] = ContextVar("origin", default=Origin.TEST)
 
 
 @contextmanager
 def not_the_tests_own() -> Iterator[None]:
-    """Log this thread's requests as probes. A user's probe or traffic reports its own results."""
+    """Log this thread's requests as probes during the block.
+
+    A user's probe or traffic reports its own results.
+    """
     token = _ORIGIN.set(Origin.PROBE)
     try:
         yield

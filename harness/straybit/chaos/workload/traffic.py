@@ -39,7 +39,7 @@ class GeneratedTraffic:
         self._written: dict[KeySpace, set[str]] = {}
 
     def add(self, space: KeySpace) -> KeySpace:
-        """Let `read_back` cover these keys, and return them."""
+        """Register a key space, so that `read_back` covers it, and return it."""
         self._written[space] = set()
         return space
 

@@ -13,7 +13,10 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class UniqueValues(ABC):
-    """The keys of a store, or the messages of a broker. Each has the `value_of` its key in it."""
+    """The write-once values of a workload: a store's keys, or a broker's messages.
+
+    Each has the `value_of` its key in it.
+    """
 
     store: Store
     layout: StoreLayout
@@ -22,7 +25,7 @@ class UniqueValues(ABC):
     run: int
     """The number with which further keys begin."""
     checksum: str | None = None
-    """What further uploads carry, if the store has a choice."""
+    """The checksum that further uploads carry, if the store has a choice."""
 
     @abstractmethod
     def write(self, node: str, stage: TrialStage = TrialStage.FAULT) -> Attempt:
@@ -30,7 +33,7 @@ class UniqueValues(ABC):
 
     @abstractmethod
     def operations(self) -> list[Operation]:
-        """Return the log so far."""
+        """Return the operations that were logged so far."""
 
     @abstractmethod
     def so_far(self) -> StoreLog:
@@ -39,7 +42,7 @@ class UniqueValues(ABC):
     @property
     @abstractmethod
     def shows_copies(self) -> bool:
-        """Whether a read through a node tells what that node has."""
+        """Whether a read through a node shows that node's own copy."""
 
     def has_whole_copy(self, node: str) -> bool:
         """Return whether a node is known to store all of these values itself."""
@@ -51,7 +54,7 @@ class UniqueValues(ABC):
 
     @abstractmethod
     def lacked_by(self, node: str, keys: set[str]) -> set[str]:
-        """Read through a node, and return those of these kept keys that it does not show."""
+        """Read through a node, and return the given keys that it does not show."""
 
     def keys_for_rot(self) -> list[str]:
         """Return the keys whose damage a later read would meet."""

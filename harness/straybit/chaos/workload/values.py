@@ -14,20 +14,29 @@ MARKER = "sbdata"
 """The beginning of every value. Hexadecimal digits follow."""
 VALUE_LENGTH = 20
 PADDING_BYTES = (44, 44, 8_000)
-"""What follows the value in successive objects. Many stores keep small ones in their metadata."""
+"""The sizes of the padding after the value in successive objects.
+
+Many stores keep small ones in their metadata.
+"""
 TEXT_PADDING = ((128, 8_000), (16, 1_000), (2, 0), (1, 44))
-"""How many characters follow the value in every so many texts. The first rule that fits counts."""
+"""Pairs of a period and a length: every so many texts get that much padding.
+
+The first rule that fits counts.
+"""
 _LONG_MESSAGE_SUFFIX = "ff"
 _DIGESTS_IN_LONG_MESSAGE = 320
-"""One message in 256 has 5 kB. RabbitMQ keeps those above 4 kB in other files."""
+"""How often a long message repeats its digest, which makes it 5 kB.
+
+One message in 256 is long. RabbitMQ keeps those above 4 kB in other files.
+"""
 _KEY_MARKER = "sbkey"
-"""Keys have their own marker, so that a fault can aim at values alone."""
+"""The beginning of every key. It is not that of values, so a fault can aim at those alone."""
 
 _HOT_MARKER = "sbhot"
 """The beginning of the keys and values of the mixed workload."""
 
 _COUNTING_DIGITS = 5
-"""The values of one run differ only in this many digits at their end."""
+"""The number of final digits in which the values of one run differ."""
 
 KEY_OR_VALUE_PATTERN = f"(?:{MARKER}|{_KEY_MARKER})[0-9a-f]{{14}}"
 
@@ -51,7 +60,7 @@ def number_of_hot_key(key: str) -> int:
 
 
 def searchable_run(run: int) -> int:
-    """Derive a run that ends in a letter, since a flip skips digits inside a longer number.
+    """Return a run number whose digits end in a letter, so that a flip can find it.
 
     It also begins with one, which sets it apart from runs that are counted from 0.
     """
@@ -59,7 +68,7 @@ def searchable_run(run: int) -> int:
 
 
 def digits_of(run: int) -> str:
-    """Return what all keys and values of a run contain."""
+    """Return the hexadecimal digits that all keys and values of a run contain."""
     return f"{run:08x}"
 
 
@@ -152,7 +161,10 @@ def _count_differences(start: str, shown: str) -> int:
 
 
 def without_workload(text: str) -> str:
-    """Remove each line that shows one write. A line with several may show other data, too."""
+    """Return a text without the lines that show exactly one of the workload's writes.
+
+    A line with several may show other data, too.
+    """
     if not _KEY_OR_VALUE.search(text):
         return text
     lines = text.split("\n")

@@ -35,9 +35,9 @@ class WorkloadSet:
         self._hurried: Lane | None = None
         self.must_wait = conditions.must_wait
         self.rests_from = math.inf
-        """When stores with probes of their own get no more steady work, until the next `start`."""
+        """The time from which stores with their own probes get no steady work, until `start`."""
         self.goes_on = False
-        """Whether a storm needs them for another round."""
+        """Whether a storm needs these workloads for another round."""
         self.surveys: tuple[StoreSurvey, ...] = ()
         self.data_watches: list[DataWatch] = []
 
@@ -49,7 +49,7 @@ class WorkloadSet:
         return [writer.values for writer in ValueWriter.among(self)]
 
     def stored_values(self) -> list[UniqueValues]:
-        """Like `unique_values`, without those that an application stores in its own way."""
+        """Return the data of each store, except that which an application stores in its own way."""
         return [values for values in self.unique_values() if not values.layout.is_application]
 
     def single_servers(self) -> set[str]:
@@ -63,11 +63,11 @@ class WorkloadSet:
 
     @property
     def is_running(self) -> bool:
-        """Whether they work in the background."""
+        """Whether the workloads are running in the background."""
         return self._pacer is not None
 
     def start(self) -> None:
-        """Begin to work in the background; safe to call twice."""
+        """Start the workloads in the background; safe to call twice."""
         self.rests_from = math.inf
         if self._pacer is not None:
             return
@@ -90,25 +90,31 @@ class WorkloadSet:
             pacer.close()
 
     def release(self) -> None:
-        """Stop at the end of a trial, unless a storm goes on."""
+        """Stop the workloads at the end of a trial, unless a storm goes on."""
         if not self.goes_on:
             self.stop()
 
     def yield_to_audit(self) -> None:
-        """Do the same before an audit. Its reads must also be alone to meet each server in turn."""
+        """Stop the steady traffic before an audit, unless a storm goes on.
+
+        Even then, it stops if the audit's reads must be alone to meet each server in turn.
+        """
         if not self.goes_on or any(workload.store.has_rotation for workload in self):
             self._close_pacer()
 
     @contextmanager
     def rushing(self) -> Iterator[None]:
-        """See `Rusher`."""
+        """Let the workloads write faster during the block, so that a kill meets their writes."""
         with ExitStack() as stack:
             for workload in Rusher.among(self):
                 stack.enter_context(workload.rushing())
             yield
 
     def hurrying(self) -> AbstractContextManager[None]:
-        """See `hurry`. Like the steady writes, these are awaited when the workloads stop."""
+        """Return a context manager in which each store is written without pauses.
+
+        Like the steady writes, these are awaited when the workloads stop.
+        """
         self.start()
         assert self._pacer is not None
         self._hurried = self._hurried or self._pacer.lane(hurry.MAX_WRITERS)
@@ -120,7 +126,7 @@ class WorkloadSet:
             on_each_store(lambda writer: writer.write_now(), ValueWriter.among(workloads))
 
     def write_unless_waiting(self) -> None:
-        """Call `write_now`, unless that could take a fault."""
+        """Write once through each node, unless that could trigger a fault that is waiting."""
         if not self.must_wait():
             self.write_now()
 

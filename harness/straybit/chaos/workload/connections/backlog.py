@@ -10,14 +10,17 @@ from dataclasses import dataclass, field
 UTILIZATION = 0.7
 """The share of the workers' time that the steady writes take."""
 MAX_BACKLOG_S = 5.0
-"""How much work a rush of writes may leave for them."""
+"""How many seconds of work a rush of writes may leave for the workers."""
 MIN_PATIENCE_S = 3.0
 PATIENCE_FACTOR = 3
 
 
 @dataclass(eq=False)
 class Backlog:
-    """An estimate from what was measured without a fault. Thread-safe."""
+    """An estimate of an application's pending work, from measurements without a fault.
+
+    Thread-safe.
+    """
 
     delay_s: float = 0.0
     """How long a write takes to show; 0 if the next read has it."""
@@ -26,7 +29,7 @@ class Backlog:
     queue: str = ""
     """The service in which a write waits for a worker, if that was seen."""
     find_held: Callable[[Collection[str]], Mapping[str, str]] = lambda _: {}
-    """Returns those of some keys that still wait in a store, each with a clause that says where."""
+    """Returns the given keys that still wait in a store, each with a clause that says where."""
     _done_at: float = field(default=-math.inf, init=False)
     _lock: threading.Lock = field(default_factory=threading.Lock, init=False)
 
@@ -45,7 +48,7 @@ class Backlog:
         return PATIENCE_FACTOR * (self.delay_s + count / self.rate)
 
     def add(self, now: float) -> None:
-        """Count a write that was just acknowledged."""
+        """Add a write that was just acknowledged to the estimate."""
         with self._lock:
             self._done_at = max(now, self._done_at) + 1 / (UTILIZATION * self.rate)
 

@@ -24,7 +24,7 @@ class Position(NamedTuple):
 
 
 class Message(NamedTuple):
-    """What a broker has delivered. In a queue, it has no position."""
+    """A message that a broker has delivered. In a queue, it has no position."""
 
     value: bytes
     position: Position | None = None
@@ -45,7 +45,7 @@ class ChecksumError(OSError):
 
 
 class BrokerConnection(Connection):
-    """The capability for `SEND` and `RECEIVE`.
+    """A connection to a broker, which can send and receive messages.
 
     A connection that has called `receive` is a consumer, and is used for nothing else.
     """
@@ -90,11 +90,11 @@ class BrokerConnection(Connection):
 
 
 class LogReader(Connection):
-    """The capability for `READ_LOG`. A queue lacks it."""
+    """A connection that can read a broker's log. A queue lacks it."""
 
     @abstractmethod
     def read_log(self, topic: str, start: Mapping[int, int]) -> LogPage | None:
-        """Read from these offsets on, and any other partition from its beginning.
+        """Read a page of a log, from these offsets on, and other partitions from their start.
 
         Returns None if the node is not meant to keep a copy.
         A topic that no longer exists is empty. Raises ChecksumError.
@@ -113,13 +113,16 @@ class Topics:
         self._lock = threading.Lock()
         self._is_retired = True
         self.names: list[str] = []
-        """All that may exist. A rollback of volumes brings back one that was removed."""
+        """The names of all topics that may exist.
+
+        A rollback of volumes brings back one that was removed.
+        """
         self.current: str | None = None
         """The topic of this test, once it has been created."""
         self.runs: set[str] = set()
         """The digits with which the keys of each trial on that topic begin."""
         self.strays: set[bytes] = set()
-        """The values that those trials have got, although nobody sent them."""
+        """The values that trials on the current topic have received, although nobody sent them."""
 
     def ensure(self, connection: BrokerConnection) -> str:
         """Return the topic of this test, and create it if necessary. Raises the client's errors."""

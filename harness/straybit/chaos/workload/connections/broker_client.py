@@ -27,7 +27,9 @@ _METHODS = ("send", "receive", "acknowledge")
 
 
 class BrokerClient(Protocol):
-    """One way to a log or a queue, through one node. straybit chooses the name of the `topic`.
+    """A user's client of a log or a queue, through one node.
+
+    straybit chooses the name of the `topic`.
 
     Several threads call `send`. One other thread calls `receive` and `acknowledge`, also after
     an error. An *offset* is a number, or a pair of a partition and a number.
@@ -56,7 +58,7 @@ def handles_messages(client: object) -> bool:
 
 
 class UsersBroker:
-    """The `store` behind some clients, during one test. Raises TargetError."""
+    """The store behind a user's broker clients, during one test. Raises TargetError."""
 
     def __init__(self, name: str, clients: Mapping[str, object], *, has_threads: bool) -> None:
         for node, client in clients.items():
@@ -114,7 +116,10 @@ class _Adapter(BrokerConnection, LogReader):
 
     @property
     def _is_log(self) -> bool:
-        """Whatever numbers a queue returns, such as its length or a tag, they are no offsets."""
+        """Whether the client reads a log, so that the numbers that it returns are offsets.
+
+        A queue may return other numbers, such as its length or a tag.
+        """
         return hasattr(self._client, "read_log")
 
     def receive(self, topic: str) -> list[Message]:

@@ -15,10 +15,11 @@ _Result = tuple[Any, BaseException | None]
 
 
 class ClientCalls:
-    """With a `timeout_s`, all calls run on one thread of their own, until one of them hangs.
+    """A runner of calls to a user's client, with an optional time limit.
 
-    If it `is_patient`, it keeps that thread. The next call of the same method then only goes on
-    waiting, so that no result is ever dropped.
+    With a `timeout_s`, all calls run on one thread of their own, until one of them hangs. If it
+    `is_patient`, it keeps that thread. The next call of the same method then only goes on waiting,
+    so that no result is ever dropped.
     """
 
     def __init__(
@@ -56,7 +57,7 @@ class ClientCalls:
         return result
 
     def close(self) -> None:
-        """Let the thread end."""
+        """Let the thread that makes the calls end."""
         if self._thread is not None:
             self._thread.end()
             self._thread = None

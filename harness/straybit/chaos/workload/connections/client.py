@@ -34,7 +34,7 @@ _Value = bytes | bytearray | memoryview | str | None
 
 
 class Client(Protocol):
-    """One way to store data in the system, through one node. It must not retry.
+    """A user's client that stores data in the system, through one node. It must not retry.
 
     A method raises RefusedError if its request certainly had no effect, and any other exception
     if that is not known. Several threads call it, and each of them stays for the whole test,
@@ -81,7 +81,7 @@ def load_of(clients: Iterable[object]) -> Load | None:
 
 
 class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, Transactor):
-    """Calls a client, and accepts text and None as its values."""
+    """A connection that calls a user's client, and accepts text and None as its values."""
 
     def __init__(self, client: Client, timeout_s: float | None) -> None:
         self._client: Any = client
@@ -110,7 +110,7 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
 
     @override
     def isolation(self) -> Isolation:
-        """See Transactor. Raises TargetError."""
+        """Return the isolation level that the client declares. Raises TargetError."""
         level = parse_level(str(getattr(self._client, "isolation", "")))
         if level not in STANDARD_LEVELS:
             names = ", ".join(map(repr, STANDARD_LEVELS))
@@ -119,7 +119,7 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
 
     @override
     def transact(self, steps: Sequence[ListStep], level: str) -> Committed:
-        """See Transactor. The client has only one level."""
+        """Run a transaction with the user's client. `level` is ignored: the client has only one."""
         is_replica = bool(getattr(self._client, "is_replica", False))
         read_count = sum(value is None for _, value in steps)
         if is_replica and read_count < len(steps):
@@ -143,7 +143,10 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
 
 
 def _as_values(result: Mapping[str, _Value] | Iterable[tuple[str, _Value]]) -> dict[str, bytes]:
-    """Convert what a client has read. Only pairs can show a key twice."""
+    """Convert the result of a client's `read` into bytes by key.
+
+    Only pairs can show a key twice.
+    """
     pairs = result.items() if isinstance(result, Mapping) else result
     values = {}
     counts: Counter[str] = Counter()

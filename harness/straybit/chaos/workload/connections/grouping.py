@@ -23,7 +23,7 @@ def group_around(nodes: Collection[str], groups: Groups) -> str | None:
 def divide(
     nodes: Sequence[str], reach: Mapping[str, Collection[str]], groups: Groups
 ) -> list[set[str]]:
-    """Return the nodes of each store, in the order of their first ones.
+    """Divide nodes into stores, and return the nodes of each, in their original order.
 
     `reach` has, for each node that has taken writes, the nodes that show any of them.
     """

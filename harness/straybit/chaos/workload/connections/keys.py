@@ -28,7 +28,7 @@ class RelayedValues(dict[str, bytes]):
 
 
 class KeyConnection(Connection):
-    """The capability for `PUT`, `GET` and `ADD`."""
+    """A connection that can put, get and add keys."""
 
     @abstractmethod
     def put(self, key: str, value: bytes) -> None:
@@ -49,7 +49,7 @@ class KeyConnection(Connection):
 
 
 class BatchReader(Connection):
-    """The capability for `SCAN` or `GET_MANY`."""
+    """A connection that can read many keys with one request."""
 
     @abstractmethod
     def read(self, keys: Collection[str]) -> Mapping[str, bytes]:
@@ -60,7 +60,7 @@ class BatchReader(Connection):
 
 
 class Deleter(Connection):
-    """The capability for `DELETE`."""
+    """A connection that can delete a key."""
 
     @abstractmethod
     def delete(self, key: str) -> None:
@@ -68,7 +68,7 @@ class Deleter(Connection):
 
 
 class ConditionalWriter(Connection):
-    """The capability for `IF_MATCH` and `IF_NONE_MATCH`."""
+    """A connection that can write a key only if it has an expected value, or none."""
 
     @abstractmethod
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
@@ -79,7 +79,7 @@ class ConditionalWriter(Connection):
 
 
 class Lister(Connection):
-    """The capability for `LIST`."""
+    """A connection that can list keys with their sizes."""
 
     @abstractmethod
     def list_sizes(self, prefix: str) -> Mapping[str, int]:
@@ -87,7 +87,7 @@ class Lister(Connection):
 
 
 class StagedWriter(Connection):
-    """The capability for `COPY` and `MULTIPART`."""
+    """A connection that can write a key by a copy or a multipart upload."""
 
     @abstractmethod
     def staged(

@@ -14,7 +14,7 @@ from enum import Enum
 
 WRITE_BYTES = 256
 GROWTH = 3
-"""A write is taken to cost `WRITE_BYTES`, and this many times its key and value.
+"""The factor by which a write's key and value are taken to grow in the store.
 
 A store keeps it in its data and in a log or a buffer, and rounds both up.
 """
@@ -42,7 +42,7 @@ class Limit:
 
     @classmethod
     def with_free(cls, name: str, free: int) -> Limit:
-        """Return a limit of which the node only tells how many bytes are left."""
+        """Return a limit for a node that only reports how many bytes are left."""
         return cls(name, _UNKNOWN_SIZE, _UNKNOWN_SIZE - free)
 
     @property
@@ -66,16 +66,19 @@ class Limit:
 
 
 class Allowance:
-    """straybit's part of one limit. Methods take the number of its connections to the node."""
+    """The part of one limit that straybit may use.
+
+    Methods take the number of its connections to the node.
+    """
 
     def __init__(self, limit: Limit) -> None:
         self.limit = limit
         self.written = 0
-        """An upper bound for what its writes hold."""
+        """An upper bound for how much of the limit straybit's writes use."""
         self._first_used = self._used_by_others = limit.used
 
     def update(self, limit: Limit, connections: int) -> None:
-        """Take a new answer of the node."""
+        """Update the allowance from a new answer of the node."""
         self.limit = limit
         without_connections = limit.used - limit.cost_of(connections=connections)
         self.written = min(self.written, max(0, without_connections - self._first_used))
@@ -83,14 +86,14 @@ class Allowance:
 
     @property
     def free(self) -> int:
-        """What the user's own data and clients leave."""
+        """How much of the limit the user's own data and clients leave free."""
         return max(0, self.limit.size - self._used_by_others)
 
     @property
     def total(self) -> int:
-        """What straybit may hold at most."""
+        """The most of the limit that straybit may use."""
         return math.floor(self.free * self.limit.share)
 
     def left(self, connections: int) -> int:
-        """Return what straybit may still take."""
+        """Return how much more of the limit straybit may use."""
         return self.total - self.written - self.limit.cost_of(connections=connections)

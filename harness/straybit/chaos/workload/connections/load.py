@@ -10,14 +10,17 @@ MAX_MEGABYTES = 100.0
 MAX_RATE = 1200.0
 """The most writes a second, for all stores together, unless a rate is fixed."""
 AFTER_FAULT_S = 20.0
-"""The load of a trial ends this long after a fault. A broken cluster would use up its data."""
+"""How long after a fault the load of a trial ends. A broken cluster would use up its data."""
 MIN_SUPPLY_S = 120.0
-"""The load slows down so that a store's room lasts this long. Later tests need some of it, too."""
+"""How long a store's free room must last; the load slows down to fit.
+
+Later tests need some of it, too.
+"""
 
 
 @dataclass(eq=False)
 class Load:
-    """The writes beside the steady ones, during a whole run.
+    """The extra writes that load a store, beside the steady ones, during a whole run.
 
     `rate` is the number in a second. Without it, the machine decides.
     """
@@ -27,7 +30,7 @@ class Load:
     written_bytes: int = 0
 
     def why_ended(self, room: Room) -> str:
-        """Return why it must write no more, or an empty string."""
+        """Return why the load must write no more, or an empty string."""
         if self.written_bytes >= self.max_megabytes * 1e6:
             return f"the load had reached its limit of {self.max_megabytes:g} MB for a run"
         spare = room.spare()
@@ -35,7 +38,10 @@ class Load:
 
 
 def fit_rate(wanted: float, room: Room, *, storm_s: float | None) -> tuple[float, str]:
-    """Return the writes a second that a store has room for. If that is fewer, also say so."""
+    """Return the writes a second that a store has room for, and a note if that is too few.
+
+    If that is fewer, also say so.
+    """
     spare = room.spare()
     rate = spare.writes / max(MIN_SUPPLY_S, storm_s or 0.0)
     if rate >= wanted:

@@ -22,7 +22,7 @@ class Role:
         return cls(store.nodes[node], [path for path in _paths(store) if node in path.replicas])
 
     def give_to(self, store: Store, node: str) -> None:
-        """Add a node with this role."""
+        """Add a node to a store, with this role."""
         _set_nodes(store, {**store.nodes, node: self.kinds})
         for path in _paths(store):
             if path in self.replica_on:
@@ -32,7 +32,7 @@ class Role:
 
 
 def remove(store: Store, node: str) -> None:
-    """Expect nothing more of a node. The others of its shard still owe the writes through it."""
+    """Remove a node from a store. The others of its shard still owe the writes through it."""
     _set_nodes(store, {name: kinds for name, kinds in store.nodes.items() if name != node})
     for path in _paths(store):
         path.replicas = path.replicas - {node}
@@ -41,7 +41,7 @@ def remove(store: Store, node: str) -> None:
 
 
 def without(nodes: Iterable[str], node: str) -> tuple[str, ...]:
-    """Return the other nodes."""
+    """Return the nodes without one of them."""
     return tuple(other for other in nodes if other != node)
 
 

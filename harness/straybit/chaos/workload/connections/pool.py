@@ -13,11 +13,11 @@ Connect = Callable[[str, float], Connection]
 """Returns a new connection to a node, whose operations have a timeout in seconds."""
 
 MAX_IDLE = 32
-"""The limit for each node and timeout."""
+"""The most idle connections that are kept for each node and timeout."""
 
 
 class ConnectionPool:
-    """Lends connections. Thread-safe.
+    """A pool of open connections, which it lends to one user at a time. Thread-safe.
 
     Idle ones take turns, because a balancer may choose a server for each connection.
     """

@@ -18,7 +18,10 @@ MAX_DELETIONS = 200
 
 
 class Quota:
-    """The workload's objects in one bucket. Thread-safe."""
+    """The workload's objects in one bucket, some of which it deletes when that is full.
+
+    Thread-safe.
+    """
 
     def __init__(self) -> None:
         self.deleted: set[str] = set()
@@ -29,11 +32,11 @@ class Quota:
         self._lock = threading.Lock()
 
     def add(self, key: str, body: bytes) -> None:
-        """Allow the deletion of an object."""
+        """Register an object as one that may be deleted to make room."""
         self._objects[key] = digest_of(body)
 
     def keys(self) -> list[str]:
-        """Return the objects of all trials so far that were not deleted."""
+        """Return the keys of all trials' objects that were not deleted."""
         return list(self._objects)
 
     def upload(self, put: Callable[[], object], connection: KeyConnection) -> None:

@@ -9,11 +9,14 @@ from straybit.chaos.history.full_copy import LoggedLine
 
 
 class EndlessLogError(Exception):
-    """The store keeps its log however long it gets. The message names the reason."""
+    """Raised if a store keeps its log however long it gets. The message names the reason."""
 
 
 class ReplicationLog(ABC):
-    """Positions only grow, and mean the same on all replicas. Methods raise OSError."""
+    """The log from which a store's replicas catch up. Methods raise OSError.
+
+    Its positions only grow, and mean the same on all replicas.
+    """
 
     clients = 1
     """How many threads should call `write_filler`."""
@@ -30,7 +33,7 @@ class ReplicationLog(ABC):
 
     @abstractmethod
     def end(self, leader: str) -> int:
-        """Return a position that is not before any acknowledged write."""
+        """Return a position in the log that is at or after every acknowledged write."""
 
     @abstractmethod
     def write_filler(self, leader: str) -> int:

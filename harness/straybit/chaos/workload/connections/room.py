@@ -14,14 +14,17 @@ from straybit.chaos.workload.connections.limits import Allowance, Limit
 USUAL_WRITE_BYTES = 220
 """The mean length of a key with its value, for which `values.py` has the rules."""
 MIN_WRITES = 200
-"""The steady writes of a short trial. With room for fewer, none is sent."""
+"""The least number of writes that a store must have room for, or else none is sent.
+
+With room for fewer, none is sent.
+"""
 STEADY_SHARE = 0.25
-"""The load leaves this part of each allowance to the steady writes."""
+"""The share of each allowance that the load leaves to the steady writes."""
 CROWDED_SHARE = 0.25
 
 
 class NoRoomError(RefusedError):
-    """straybit has not sent a request, because it could harm the user's data or clients."""
+    """Raised instead of sending a request that could harm the user's data or clients."""
 
 
 @dataclass(frozen=True)
@@ -45,7 +48,9 @@ class Spare:
 
 
 class Room:
-    """What the workloads may take in one store, during one run. Thread-safe.
+    """The space and connections that the workloads may use in one store, during one run.
+
+    Thread-safe.
 
     `on_refusal` gets the reason whenever something is refused, which leaves no verdict.
     """
@@ -63,7 +68,10 @@ class Room:
         self._lock = threading.Lock()
 
     def review(self) -> str:
-        """Ask the nodes, at a time without faults. Return why nothing may be written, or ""."""
+        """Ask the nodes for their limits, and return why nothing may be written, or "".
+
+        Call this at a time without faults.
+        """
         inspection = self._inspect()
         with self._lock:
             allowances = {node: self._allowances.get(node, []) for node in inspection.silent}
@@ -78,7 +86,10 @@ class Room:
         return self._objection
 
     def _updated(self, node: str, limit: Limit) -> Allowance:
-        """A limit of another size is a new one, as on a private disk."""
+        """Return the allowance for a node's limit, updated with its new answer.
+
+        A limit of another size is a new one, as on a private disk.
+        """
         for allowance in self._allowances.get(node, ()):
             if (allowance.limit.name, allowance.limit.size) == (limit.name, limit.size):
                 allowance.update(limit, self._connections[node])
@@ -86,7 +97,10 @@ class Room:
         return Allowance(limit)
 
     def take(self, writes: int, size: int) -> None:
-        """Count writes of `size` bytes in all, which may reach any node. Raises NoRoomError."""
+        """Reserve room for writes of `size` bytes in all, which may reach any node.
+
+        Raises NoRoomError.
+        """
         with self._lock:
             self._refuse(self._objection or self._find_shortage(writes=writes, size=size))
             for _, allowance in self._each():
@@ -101,7 +115,7 @@ class Room:
             self._connections[node] += 1
 
     def remove_connection(self, node: str) -> None:
-        """Count a connection no more."""
+        """Stop counting a connection that was closed."""
         with self._lock:
             self._connections[node] -= 1
 
@@ -116,7 +130,7 @@ class Room:
             )
 
     def spare(self) -> Spare:
-        """Return what is left for the load."""
+        """Return how many more writes the load may send."""
         spares = [Spare()]
         with self._lock:
             for node, allowance in self._each():

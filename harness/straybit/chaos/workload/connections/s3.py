@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from botocore.awsrequest import AWSResponse
 
 PART_BYTES = 5 << 20
-"""The least that S3 allows for any part but the last."""
+"""The smallest size that S3 allows for any part of an upload but the last."""
 MAX_ETAGS = 10_000
 
 _NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/"
@@ -85,7 +85,7 @@ def object_store(
 
 
 class Boto3Connection(KeyConnection, Deleter):
-    """Plain requests by a shared, unmodified boto3, for flips that aim at its checksums."""
+    """A connection that uses a shared, unmodified boto3, for flips that aim at its checksums."""
 
     def __init__(self, s3: S3, bucket: str) -> None:
         self._s3 = s3
@@ -113,7 +113,7 @@ class ETags:
         self._lock = threading.Lock()
 
     def add(self, value: bytes, etag: str | None) -> None:
-        """Remember what the server has called a value."""
+        """Remember the ETag that the server has given to a value."""
         digest = digest_of(value)
         with self._lock:
             if etag:
@@ -150,7 +150,7 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
 
     @override
     def add(self, key: str, value: bytes) -> None:
-        """See KeyConnection. The first write creates the bucket."""
+        """Store a value under a new key, and create the bucket if it is missing."""
         try:
             self.put(key, value)
         except ReplyError as error:
@@ -169,7 +169,10 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
 
     @override
     def get(self, key: str) -> bytes | None:
-        """See KeyConnection. A balancer's own 404 says nothing about the key."""
+        """Return the value of a key, or None if S3 says that it is absent.
+
+        A balancer's own 404 says nothing about the key, and raises an error.
+        """
         reply = self._send("GET", f"/{key}")
         if reply.status_code == 404 and _error_code(reply):
             return None
@@ -202,7 +205,11 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
 
     @contextmanager
     def _with_source(self, key: str, value: bytes) -> Iterator[Callable[[], None]]:
-        """The source is written once, so the value stays unique. A failed copy may yet need it."""
+        """Upload the source of a copy, and yield a function that makes the copy.
+
+        The source is written once, so the value stays unique. It is kept if the copy fails, since
+        that may yet need it.
+        """
         source = f"source-{digest_of(value)}"
         _require_success(self._send("PUT", f"/{source}", value))
         headers = {"x-amz-copy-source": f"/{self._bucket}/{source}"}
@@ -224,7 +231,7 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
             raise
 
     def _upload_parts(self, upload: str, value: bytes) -> bytes:
-        """Return the document that completes the upload."""
+        """Upload the parts of a value, and return the document that completes the upload."""
         parts = ET.Element("CompleteMultipartUpload")
         for number, start in enumerate(range(0, len(value), PART_BYTES), 1):
             body = value[start : start + PART_BYTES]

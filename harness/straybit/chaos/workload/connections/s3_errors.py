@@ -18,11 +18,11 @@ class ReplyError(OSError):
 
 
 class RefusalError(ReplyError, RefusedError):
-    """The error proves that the request had no effect."""
+    """An error reply which proves that the request had no effect."""
 
 
 class NoConnectionError(RefusedError, TimeoutError):
-    """The request was never sent."""
+    """Raised if a request was never sent, for lack of a connection."""
 
 
 def raise_unless_ok(reply: Reply) -> Reply:

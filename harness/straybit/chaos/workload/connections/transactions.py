@@ -14,26 +14,29 @@ ListStep = tuple[str, int | None]
 
 
 class AbortedError(RefusedError):
-    """The transaction had begun, and was rolled back, as after a conflict."""
+    """Raised if a transaction had begun, and was rolled back, as after a conflict."""
 
 
 class ReadOnlyError(RefusedError):
-    """The node is a replica, so the transaction has not begun."""
+    """Raised if a transaction could not begin, because the node is a replica."""
 
 
 class Committed(NamedTuple):
-    """The result of each read. A list that does not exist is empty."""
+    """The result of a committed transaction: the list that each read found.
+
+    A list that does not exist is empty.
+    """
 
     lists: Sequence[Sequence[int]]
     is_from_replica: bool = False
 
 
 class Transactor(Connection):
-    """The capability for `Kind.TRANSACTION`."""
+    """A connection that can run transactions."""
 
     @abstractmethod
     def isolation(self) -> Isolation:
-        """Return the level that the application has, and what the store promises."""
+        """Return the isolation level that the application gets, and what the store promises."""
 
     @abstractmethod
     def transact(self, steps: Sequence[ListStep], level: str) -> Committed:

@@ -22,11 +22,11 @@ from straybit.chaos.workload.recorder import next_event
 
 SWEEP_ATTEMPTS = 3
 QUIET_S = 5.0
-"""After each silence of this length, the audit asks whether a queue has anything left."""
+"""The length of silence after which the audit asks whether a queue has anything left."""
 
 
 class TopicAudit:
-    """One audit. It owes what was acknowledged before it began."""
+    """One audit of a topic, which requires every message acknowledged before it began."""
 
     def __init__(self, topic: Topic, consumers: Consumers, audit: Audit) -> None:
         self._topic = topic
@@ -56,7 +56,7 @@ class TopicAudit:
         self._topic.clock.wait_until(lambda: awaited.isdisjoint(keys), USUAL_LAG_S, every_s=0.02)
 
     def read(self) -> Owed:
-        """Go on reading each copy that has not shown all that it owes."""
+        """Go on reading each copy of the log that still lacks messages, as one pass."""
         topic = self._topic
         errors = topic.read_each(self._unfinished.values())
         rejected = {node for node, error in errors.items() if isinstance(error, ChecksumError)}
@@ -83,7 +83,7 @@ class TopicAudit:
         return bool(topic.findings().dropped)
 
     def conclude(self) -> Owed:
-        """Read a last time. The producers must rest."""
+        """Read the topic a last time, and return what is still missing. The producers must rest."""
         topic = self._topic
         for node in self._unfinished:  # it may have repaired what lies behind the reading
             self._unfinished[node] = topic.new_reading(node, TrialStage.RECOVERY)
@@ -99,7 +99,10 @@ class TopicAudit:
         return Owed(lag=list(self._find_lag_in(topic.findings())))
 
     def _find_lag_in(self, findings: TopicFindings) -> Iterator[Problem]:
-        """A copy may always lack the newest messages."""
+        """Yield a problem for each copy that is behind or unreadable, and for late consumers.
+
+        A copy may always lack the newest messages.
+        """
         for node, keys in findings.missing.items():
             if any(findings.sent[key].ended < self._audit.since for key in keys):
                 yield Problem.behind(node)
@@ -111,7 +114,7 @@ class TopicAudit:
 
 
 def sweep(topic: Topic) -> None:
-    """Read the whole log for the last round of a storm, and owe again what some copy lacks."""
+    """Read the whole log in a storm's last round, and reopen the sends that a copy lacks."""
     ledger = topic.ledger
     suspects = {}
     for node in topic.layout.readers:

@@ -21,7 +21,10 @@ MAX_QUOTED_BYTES = 40
 
 
 class MessageLedger:
-    """Hold `lock` from a call of `unsettled` until its result is in the `log`."""
+    """The log of one topic, with the messages that are settled or still awaited.
+
+    Hold `lock` from a call of `unsettled` until its result is in the `log`.
+    """
 
     def __init__(self, topics: Topics) -> None:
         self.log = OperationLog()
@@ -48,7 +51,7 @@ class MessageLedger:
         return named
 
     def unsettled(self, messages: Iterable[LoggedMessage]) -> list[LoggedMessage]:
-        """Return those that this round has to judge."""
+        """Return the messages that this round has to judge, and reopen any that have moved."""
         own = []
         for message in messages:
             send = self.settled.get(message.key)
@@ -59,12 +62,15 @@ class MessageLedger:
         return own
 
     def note_acknowledged(self, keys: Iterable[str]) -> None:
-        """Await these keys. A delivery may come before the acknowledgement."""
+        """Record that these keys were acknowledged, and await their delivery.
+
+        A delivery may come before the acknowledgement.
+        """
         with self.lock:
             self.awaited.update(key for key in keys if key not in self._delivered)
 
     def note_delivered(self, messages: Iterable[LoggedMessage]) -> None:
-        """Await these no longer."""
+        """Record that these messages were delivered, so that they are no longer awaited."""
         with self.lock:
             for message in messages:
                 self._delivered.add(message.key)
@@ -112,12 +118,15 @@ class MessageLedger:
 
 
 def at_position(key: str, position: Position | None) -> LoggedMessage:
-    """Return a message for the log."""
+    """Return the log's entry for a key at a position, if it has one."""
     return LoggedMessage(key) if position is None else LoggedMessage(key, *position)
 
 
 def _has_moved(message: LoggedMessage, send: Operation) -> bool:
-    """The keys of a batch have consecutive numbers."""
+    """Return whether a message is at another offset than its send was told.
+
+    The keys of a batch have consecutive numbers.
+    """
     acknowledged = send.messages[split_key(message.key)[1] - split_key(send.key)[1]]
     return None not in (acknowledged.offset, message.offset) and acknowledged != message
 

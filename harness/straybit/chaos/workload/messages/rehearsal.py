@@ -14,7 +14,7 @@ from straybit.chaos.workload.rehearsal import Rehearsal, ShownValues
 from straybit.chaos.workload.values import value_of
 
 BROKER_TIMEOUT_S = 30.0
-"""The least time for each step. The cluster may still be forming."""
+"""The least time that each step of the rehearsal gets. The cluster may still be forming."""
 
 
 class MessageRehearsal(Rehearsal):

@@ -15,7 +15,10 @@ from straybit.chaos.workload.recorder import describe_error
 
 SEED_MESSAGES = 6
 JOIN_FACTOR = 3
-"""The first delivery may take this much longer than other steps. A new group first elects."""
+"""The factor by which the first delivery may take longer than other steps.
+
+A new group first elects.
+"""
 
 
 def seed(topic: Topic, consumers: Consumers, timeout_s: float) -> None:
@@ -73,7 +76,10 @@ def _create(topic: Topic, node: str) -> Iterator[str]:
 
 
 def _find_copies(topic: Topic) -> list[str]:
-    """Only a node that says that it keeps no copy is left out."""
+    """Find the nodes that keep a copy of the log, and return their problems.
+
+    Only a node that says that it keeps no copy is left out.
+    """
     layout = topic.layout
     readings = [LogReading(node, TrialStage.BASELINE) for node in layout.readers]
     errors = topic.read_each(readings)

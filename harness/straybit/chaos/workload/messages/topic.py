@@ -35,7 +35,7 @@ from straybit.chaos.workload.unique_values import UniqueValues
 from straybit.chaos.workload.values import digits_of, make_key, message_of, split_key
 
 SEND_TIMEOUT_S = 3.0
-"""The limit under a load. A send that hangs for longer would hide a failover."""
+"""The time limit for a send under a load. A send that hangs for longer would hide a failover."""
 MAX_EMPTY_PAGES = 3
 MESSAGES_FOR_ROT = 10
 PROBE_S = 2.0
@@ -43,7 +43,7 @@ PROBE_S = 2.0
 
 
 class NoCopyError(OSError):
-    """A node is not among those that keep the topic."""
+    """Raised if a node is not among those that keep the topic."""
 
 
 @dataclass
@@ -63,7 +63,7 @@ class LogReading:
 
     @property
     def has_passed_wanted(self) -> bool:
-        """Whether it is a probe that has gone far enough."""
+        """Whether this is a probe's reading that has passed all its `wanted` messages."""
         return self.wanted is not None and all(
             message.offset is not None and message.offset < self.offsets.get(message.partition, 0)
             for message in self.wanted
@@ -118,7 +118,10 @@ class Topic(UniqueValues):
     # -- producers ---------------------------------------------------------------------------------
 
     def create(self, node: str) -> None:
-        """Create it, or do so again after a restart has removed it. Raises the client's errors."""
+        """Create the topic, or do so again after a restart has removed it.
+
+        Raises the client's errors.
+        """
         with self._connection(node) as connection:
             if self.store.topics.current:
                 connection.create_topic(self.store.topics.current)
@@ -183,7 +186,10 @@ class Topic(UniqueValues):
         return BrokerConnection.of(self.store.connect(node, self.store.timeout_s))
 
     def consume(self, node: str, consumer: BrokerConnection) -> int:
-        """Receive, log and acknowledge, in this order. Return the count, and raise any error."""
+        """Receive, log and acknowledge messages, in this order, and return their number.
+
+        Raises the client's errors.
+        """
         recorder = replace(self._recorder, node=node)
         try:
             received = consumer.receive(self.name)
@@ -200,7 +206,7 @@ class Topic(UniqueValues):
         return len(received)
 
     def ask_for_backlog(self, nodes: Sequence[str]) -> None:
-        """Log the answer of the first of these nodes that gives one."""
+        """Ask these nodes in turn whether messages are left, and log the first answer."""
         for node in nodes:
             with suppress(Exception):  # the log has it
                 self._ask_for_backlog(node)
@@ -254,7 +260,7 @@ class Topic(UniqueValues):
         return errors
 
     def new_reading(self, node: str, stage: TrialStage) -> LogReading:
-        """Return one from the start of the log. In a storm, it skips what is settled."""
+        """Return a new reading from the start of the log. In a storm, it skips what is settled."""
         reading = LogReading(node, stage)
         for send in self.findings().sends if self.ledger.settled else ():
             for message in send.messages:
@@ -293,7 +299,10 @@ class Topic(UniqueValues):
 
     @override
     def keys_for_rot(self) -> list[str]:
-        """See UniqueValues. In a queue, they are new ones, which no consumer has fetched."""
+        """Return the keys whose damage a later read would meet.
+
+        In a queue, these are newly sent ones, which no consumer has fetched.
+        """
         if not self.layout.is_queue:
             return list(self.acknowledged)
         count = len(self.acknowledged)
@@ -303,7 +312,10 @@ class Topic(UniqueValues):
 
     @override
     def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
-        """See UniqueValues. That consumes a queue, whose losses are left to the audit."""
+        """Read some keys for a probe, and return the reading.
+
+        That consumes a queue, whose losses are left to the audit.
+        """
         began, since = self.clock.now(), next_event()
         missing: Collection[str] = ()
         if self.layout.is_queue:

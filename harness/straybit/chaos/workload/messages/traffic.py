@@ -15,23 +15,25 @@ from straybit.chaos.workload.protocol import MAX_WRITES, Conditions
 
 SEND_INTERVAL_S = 0.1
 MAX_BATCH_S = 0.3
-"""After a slow send, the next one makes up for at most this much time."""
+"""The most time that a batch makes up for after a slow send."""
 MESSAGE_BYTES = 200
 """What a message counts towards `max_megabytes`, with the broker's headers and its delivery."""
 STORM_SHARE = 0.85
-"""A storm plans with this part of the data that it may write, since its last round ends late."""
+"""The share of its allowed data that a storm plans with, since its last round ends late."""
 RESERVE = 500
 LIGHT_RESERVE = 10
-"""How far the consumers of a queue stay behind, with and without a load."""
+"""How many messages the consumers leave in a queue without a load; `RESERVE` with one."""
 BUSY_PAUSE_S = 0.001
 POLL_PAUSE_S = 0.02
 RETRY_PAUSE_S = 0.3
 FAVOUR_S = 2.0
-"""A consumer stays alone for this long after it last got one of the messages that it is after."""
+"""How long a favoured consumer stays alone after it last got one of its messages."""
 
 
 class Producers:
-    """Send until the pacer is closed. A node whose last send has failed gets single messages.
+    """The producers of a topic, which send until the pacer is closed.
+
+    A node whose last send has failed gets single messages.
 
     `is_within_limits` gets the number of writes so far.
     """
@@ -66,13 +68,13 @@ class Producers:
         return min(rate, STORM_SHARE * allowed / conditions.storm_s)
 
     def start(self, pacer: Pacer) -> None:
-        """Start them, or start them again after a pause."""
+        """Start the producers, or start them again after a pause."""
         for node in (*self._topic.layout.writers, *self._topic.layout.proxies):
             pacer.repeat(partial(self._send, node), after_s=0)
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Begin no send during the block."""
+        """Pause the producers during the block."""
         self._is_held = True
         try:
             yield
@@ -110,7 +112,9 @@ class Producers:
 
 
 class Consumers:
-    """The members of one group. They outlast the producers, and so have a pacer of their own.
+    """The consumers of a topic, which form one group.
+
+    They outlast the producers, and so have a pacer of their own.
 
     Consumers that keep up would leave a queue empty, with nothing to lose. So they leave a
     `reserve` of messages in it, unless it `is_draining`.
@@ -130,7 +134,7 @@ class Consumers:
         self._favoured_until = -math.inf
 
     def start(self) -> None:
-        """Join the group; safe to call twice."""
+        """Start the consumers; safe to call twice."""
         if self._pacer is not None:
             return
         pacer = self._pacer = Pacer(self._topic.clock)
@@ -139,7 +143,7 @@ class Consumers:
             pacer.repeat(partial(self._consume, node, consumer), after_s=0)
 
     def stop(self) -> None:
-        """Leave the group; safe to call twice."""
+        """Stop the consumers; safe to call twice."""
         pacer, self._pacer = self._pacer, None
         if pacer is not None:
             pacer.close()

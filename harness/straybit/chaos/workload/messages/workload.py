@@ -39,7 +39,7 @@ from straybit.chaos.workload.proxies import admit_proxies
 from straybit.chaos.workload.recorder import next_event
 
 MAX_FAILURES = 2
-"""How many failed sends through a node chance cannot explain."""
+"""How many failed sends through a node are too many to be chance."""
 
 
 class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWatcher):
@@ -63,7 +63,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
     @classmethod
     @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
-        """See Workload. The consumers run from now on, until `stop`."""
+        """Create the topic, send the first messages, and return the workload.
+
+        The consumers run from now on, until `stop`.
+        """
         workload = cls(store, opening.clock)
         layout = workload.layout
         layout.writers = tuple(node for node in layout.writers if node not in opening.cut_off)
@@ -78,7 +81,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def resumed(self) -> Self:
-        """See Workload. After harm, it owes only new messages."""
+        """Return a workload that goes on with this topic, on a system that is broken already.
+
+        After harm, only new messages are required.
+        """
         workload = type(self)(self.store, self.clock) if self.topic.findings().wrong_nodes else self
         layout = layout_for_next_round(self.layout, first_event=workload.layout.first_event)
         workload.layout = workload.topic.layout = layout
@@ -110,7 +116,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def follow_flip(self, receiver: str) -> None:
-        """See FlipFollower. A queue delivers each message once, from only one of its copies."""
+        """Let the consumer on the flip's receiver take the latest messages of a queue.
+
+        A queue delivers each message once, from only one of its copies.
+        """
         for node in self.layout.writers if self.layout.is_queue else ():
             if node in (receiver, f"{receiver}#1"):  # the first replica has both names
                 keys = self.topic.keys_of_run()
@@ -158,12 +167,15 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
-        """See SpotChecker. A follower may not show its last messages before it leads."""
+        """Return a check that the surviving nodes take and deliver messages again.
+
+        A follower may not show its last messages before it leads.
+        """
         return self.watch_survivors(dead)
 
     @override
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
-        """See SurvivorWatcher. They must take a new message, and deliver all up to that one."""
+        """Return a check that the other nodes take a new message, and deliver all up to it."""
         survivors = [node for node in self.layout.writers if node not in down]
         if not survivors:
             return lambda: True
@@ -197,7 +209,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def find_new_harm(self) -> Iterator[str]:
-        """See SpotChecker. The audit has left nothing in a queue."""
+        """Yield a line for each copy of a log that lacks messages since the audit.
+
+        The audit has left nothing in a queue.
+        """
         findings = self.topic.findings()
         for node in sorted(set(self.layout.replicas) - findings.unreadable.keys()):
             if lacked := self.topic.lacked_by(node, self.topic.kept_keys() - findings.lost):
@@ -207,7 +222,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def next_round(self, round_: NextRound) -> None:
-        """See Workload. Only the last round reads the messages of the earlier ones again."""
+        """Begin the next round of a storm, and settle the messages of the last one.
+
+        Only the last round reads the messages of the earlier ones again.
+        """
         super().next_round(round_)
         topic = self.topic
         horizon = self.layout.last_audit or self.layout.first_event

@@ -37,7 +37,7 @@ class KindSender:
         self._failures: Counter[str] = Counter()
 
     def __call__(self, nodes: Sequence[str]) -> list[Attempt]:
-        """Make one attempt through each of these nodes."""
+        """Try the operation once through each of these nodes."""
         keys = self._keys
         return on_each(self._attempt, nodes, keys.clock, in_turn=keys.store.has_rotation)
 
@@ -93,7 +93,9 @@ def find_duties(
     has_followers: bool,
     cut_off: Collection[str],
 ) -> Iterator[Duty]:
-    """Yield what must work after a fault. The audit itself shows whether reads do.
+    """Yield the kinds of operation that must work after a fault, each with its nodes.
+
+    The audit itself shows whether reads do.
 
     If every node takes a kind now, each must take it again. Otherwise roles may change.
     """

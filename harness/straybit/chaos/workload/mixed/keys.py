@@ -21,7 +21,7 @@ from straybit.quoting import gate
 HOT_KEYS = 3
 COLD_KEYS = 8
 MAX_WRITES = 20
-"""A hot key gets up to this many writes."""
+"""The most writes that a hot key gets."""
 MAX_HOT_S = 2.0
 """How long a key stays hot once it has a value, so that a slow store also leaves many."""
 KEYS_PER_LISTING = 10
@@ -36,7 +36,10 @@ class HotKey:
         self.number = number
         self.name = make_hot_key(run, number)
         self.may_be_deleted = number % 2 == 1
-        """A delete that timed out would explain any loss, so only every second key gets those."""
+        """Whether the workload may delete this key.
+
+        A delete that timed out would explain any loss, so only every second key gets those.
+        """
         self.last_value: str | None = None
         """The name of the value that was last acknowledged or read."""
         self._numbers = itertools.count(1)
@@ -53,7 +56,7 @@ class HotKey:
         return name, body
 
     def body_of(self, name: str) -> bytes:
-        """Return the bytes of a value."""
+        """Return the bytes of the value with this name."""
         text = self.name + name
         return text.encode() + payload(0, text, max(0, self._sizes[name] - len(text)))
 
@@ -75,7 +78,7 @@ class HotKey:
         return f"{len(body):,} bytes with the digest {digest} ({beginning}...)"
 
     def name_of_size(self, size: int) -> str:
-        """Return the same for the size in a listing."""
+        """Return the name of the value with this size in a listing, or else the size as text."""
         return self._names.get(size, f"{size:,} bytes")
 
 
@@ -100,11 +103,11 @@ class KeyPool:
             return self.all[-1]
 
     def named(self, name: str) -> HotKey:
-        """Return the key of a name."""
+        """Return the hot key with this name."""
         return self.all[number_of_hot_key(name)]
 
     def for_write(self, dice: random.Random) -> HotKey:
-        """Return a hot key, and count the write. Call `end_write` after that."""
+        """Return a hot key to write, and count that write. Call `end_write` afterwards."""
         with self._lock:
             key = self._begin_write(self._any_hot(dice))
             self._writes_left[key] -= 1
@@ -151,13 +154,13 @@ class KeyPool:
         return self.all[first : first + KEYS_PER_LISTING]
 
     def retire(self, key: HotKey) -> None:
-        """Begin no further write of a key."""
+        """Stop choosing a key for new writes."""
         with self._lock:
             self._writes_left.pop(key, None)
             self._hot_since.pop(key, None)
 
     def retire_hot(self) -> int:
-        """Begin no further write of the hot keys so far. Return the number of the next key."""
+        """Stop writing the current hot keys, and return the number of the next key."""
         with self._lock:
             self._writes_left.clear()
             self._hot_since.clear()

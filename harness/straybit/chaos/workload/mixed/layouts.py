@@ -36,7 +36,10 @@ def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:
 
 
 def _find_replicas(store: Store, opening: Opening) -> Collection[str]:
-    """Reading each key takes long, so a survey is left to the first trial that needs it."""
+    """Return the nodes that show every key to an application.
+
+    Reading each key takes long, so the survey is left to the first trial that needs it.
+    """
     for layout in opening.layouts:
         if not layout.reads_own_copies:
             return layout.replicas

@@ -30,7 +30,10 @@ READERS_PER_NODE = 8
 
 @dataclass(frozen=True)
 class KeyRequests:
-    """Methods name values as the log does, and raise the errors of the client."""
+    """The requests of one client of the mixed workload, each of which is logged.
+
+    Methods name values as the log does, and raise the errors of the client.
+    """
 
     connection: KeyConnection
     recorder: Recorder
@@ -69,7 +72,7 @@ class KeyRequests:
         return value
 
     def list(self, neighbours: Sequence[HotKey]) -> Mapping[str, str | None]:
-        """Return the values of those keys that exist."""
+        """List these keys, and return the value of each one that exists."""
 
         def send() -> dict[str, str | None]:
             sizes = Lister.of(self.connection).list_sizes(neighbours[0].name[:-1])
@@ -93,7 +96,7 @@ class LoggedKeys:
     def requests(
         self, node: str, stage: TrialStage, timeout_s: float = OPERATION_TIMEOUT_S
     ) -> Iterator[KeyRequests]:
-        """Yield one client of a node."""
+        """Yield a client that sends and logs requests through one node."""
         recorder = Recorder(
             self.log, self.clock.now, Origin.MIXED, node=node, store=self._name, stage=stage
         )
@@ -104,7 +107,7 @@ class LoggedKeys:
     def read_back(
         self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]
     ) -> None:
-        """Call `read` for each name of each node. Only the log has the errors."""
+        """Call `read` for each key name through each node. Only the log has the errors."""
 
         def read_share(share: tuple[str, Sequence[str]]) -> None:
             node, own_names = share

@@ -30,7 +30,7 @@ SAMPLE_SIZE = 4
 
 
 class HotKeyRounds:
-    """Knows the keys of the current round, or of a trial that is not part of a storm."""
+    """The bookkeeping of the hot keys in the current round of a storm, or in a plain trial."""
 
     def __init__(self, keys: LoggedKeys) -> None:
         self.archive = Archive(SAMPLE_SIZE)
@@ -58,7 +58,7 @@ class HotKeyRounds:
         return list(filter(None, (_restrict(operation, names) for operation in operations)))
 
     def close(self) -> None:
-        """Leave all further keys to the next round."""
+        """Close the round's set of keys, and leave all further ones to the next round."""
         self._first_unaudited = self._pool.retire_hot()
         written = {write.key for write in filter(_is_write, self._keys.log.operations())}
         candidates = [*self._carried, *self._pool.all[self._first_new : self._first_unaudited]]
@@ -132,7 +132,10 @@ def _restrict(operation: Operation, names: Collection[str]) -> Operation | None:
 
 
 def _as_plain_write(write: Operation) -> Operation:
-    """Its own round has judged a condition, so only the effect is left."""
+    """Return a write without its condition, for the archive.
+
+    Its own round has judged the condition, so only the effect matters.
+    """
     request = write.request
     if isinstance(request, PutIf):
         request = Put(request.key, request.value)

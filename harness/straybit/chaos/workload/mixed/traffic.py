@@ -31,27 +31,39 @@ WRITE_WEIGHTS = {
     Kind.MULTIPART: 4,
 }
 SIZE_WEIGHTS = {SMALL_BYTES: 12, 4_000: 7, 200_000: 1}
-"""Stores keep small objects in their metadata: Garage up to 3 kB, and MinIO up to 128 kB."""
+"""The sizes of values, with their weights.
+
+Stores keep small objects in their metadata: Garage up to 3 kB, and MinIO up to 128 kB.
+"""
 TWO_PARTS_SHARE = 0.03
 COLD_SHARE = 0.2
 """The share of writes that go to cold keys, while there is a use for that."""
 
 WRITE_TIMEOUTS_S = (3.0, OPERATION_TIMEOUT_S)
-"""Each node gets a client with each. One that gives up interrupts its write, which is a fault."""
+"""The timeouts of the writing clients; each node gets a client with each.
+
+One that gives up interrupts its write, which is a fault.
+"""
 READ_TIMEOUT_S = 1.0
-"""That of the clients that only read. The others all hang in writes if their node is cut off."""
+"""The timeout of the clients that only read.
+
+The others all hang in writes if their node is cut off.
+"""
 MIN_TIMEOUT_IN_READS = 30
 MIN_NODES = 3
-"""Fewer nodes get as many clients as this number would."""
+"""The least number of nodes by which clients are counted; fewer nodes get more each."""
 MIN_BALANCERS = 9
-"""The same if each has several servers. One that is cut off then makes all clients hang in turn."""
+"""The least number of nodes by which clients are counted, if each has several servers.
+
+A server that is cut off then makes all clients hang in turn.
+"""
 MAX_OPERATIONS_PER_S = 150
 ADAPTATION = 0.1
 """The weight of the latest operation in the pace."""
 
 
 class Pace:
-    """Together, the clients send about as many operations as one could send in a row.
+    """The pace at which the clients together send about as much as one could in a row.
 
     A command takes a whole processor. The pauses are random, so operations overlap all the same.
     """
@@ -64,7 +76,10 @@ class Pace:
         self._clients = clients
 
     def adapt_to(self, took_s: float) -> None:
-        """Follow the speed of the machine. One operation that a fault held up changes little."""
+        """Adjust the pace to the time that an operation took.
+
+        One operation that a fault held up changes little.
+        """
         change_s = min(took_s - self._operation_s, 2 * self._operation_s)
         self._operation_s += ADAPTATION * change_s
 
@@ -83,10 +98,10 @@ class SteadyClients:
     dice: random.Random
     write_count: int = 0
     worked_at: dict[tuple[str, Kind], float] = field(default_factory=dict)
-    """When the latest operation of each kind began that has worked through a node."""
+    """The start of the latest successful operation of each kind through each node."""
 
     def start(self, pacer: Pacer, conditions: Conditions, may_write: Callable[[], bool]) -> None:
-        """Run them until `pacer` is closed."""
+        """Run the clients until `pacer` is closed."""
         clients = list(self._connect(pacer, conditions.has_fault))
         pace = Pace(
             self.tryout.usual_read_s,
@@ -103,12 +118,15 @@ class SteadyClients:
             pacer.repeat(partial(take_turn, client), after_s=pace.draw_pause_s(client.dice) / 2)
 
     def _max_per_s(self) -> float:
-        """More operations on so few keys would only make the search for an order too long."""
+        """Return the most operations a second.
+
+        More operations on so few keys would only make the search for an order too long.
+        """
         load = self.keys.store.load
         return min(MAX_OPERATIONS_PER_S, (load and load.rate) or math.inf)
 
     def _send_next(self, client: _Client, pace: Pace) -> float:
-        """Return the pause before the client's next operation."""
+        """Send a client's next operation, and return the pause before the one after it."""
         began = self.keys.clock.now()
         is_answered = client.send_next()
         took_s = self.keys.clock.now() - began
@@ -157,12 +175,15 @@ class _Client:
     has_fault: Callable[[], bool]
     count_write: Callable[[], None]
     can_write: bool = False
-    """Whether its last write was answered. If not, it sends only puts, which excuse no loss."""
+    """Whether the client's last write was answered.
+
+    If not, it sends only puts, which excuse no loss.
+    """
     proven_kind: Kind | None = None
-    """The kind that its last operation has shown to work."""
+    """The kind of operation that the client's last one has shown to work."""
 
     def send_next(self) -> bool:
-        """Return whether the operation got an answer."""
+        """Send one random operation, and return whether it got an answer."""
         (kind,) = self.dice.choices(list(self.weights), list(self.weights.values()))
         keys = self.keys
         self.proven_kind = None
@@ -192,7 +213,7 @@ class _Client:
         return True
 
     def _write(self, kind: Kind, key: HotKey, *, makes_cold: bool = False) -> None:
-        """Send a plain put if the key does not suit this kind."""
+        """Write a key with this kind of operation, or with a plain put if that does not fit."""
         expected = key.last_value if kind is Kind.IF_MATCH else None
         lacks_condition = kind is Kind.IF_MATCH and expected is None
         if lacks_condition or (kind is Kind.DELETE and not key.may_be_deleted):

@@ -20,9 +20,9 @@ KINDS = (
     *(Kind.GET, Kind.PUT, Kind.DELETE, Kind.LIST),
     *(Kind.COPY, Kind.MULTIPART, Kind.IF_MATCH, Kind.IF_NONE_MATCH),
 )
-"""All that the mixed workload can send."""
+"""All kinds of operation that the mixed workload can send."""
 ATTEMPTS = 3
-"""A kind that works in one of these stays in, however it has failed in the others."""
+"""How often each kind is tried. One success is enough to keep it in the workload."""
 RETRY_INTERVAL_S = 1.0
 
 
@@ -43,7 +43,7 @@ class TryoutResult:
 
 
 def try_each_kind(keys: LoggedKeys, layout: StoreLayout, cut_off: Collection[str]) -> TryoutResult:
-    """Return what works.
+    """Try each kind of operation alone, and return which ones work.
 
     Raises TargetError unless keys can be read and overwritten, and if a kind has stopped
     working: leaving that out would hide the harm of an earlier fault.
@@ -83,7 +83,7 @@ def try_each_kind(keys: LoggedKeys, layout: StoreLayout, cut_off: Collection[str
 
 _ESSENTIAL = {Kind.GET: "reading an absent key", Kind.PUT: "overwriting a key"}
 _MAY_LAG = {Kind.LIST}
-"""A stale listing breaks a promise, but is no harm."""
+"""The kinds whose effect may lag: a stale listing breaks a promise, but is not harm."""
 
 
 def _find_writers(keys: LoggedKeys, nodes: Sequence[str]) -> list[str]:

@@ -49,7 +49,7 @@ MAX_LATE_PASSES = 30
 
 
 class HotKeys(Workload):
-    """Several clients overwrite, read and delete a few keys, on nodes that share their keys."""
+    """The mixed workload, in which several clients overwrite, read and delete a few keys."""
 
     name = "mixed"
     noun = "the mixed workload"
@@ -91,7 +91,7 @@ class HotKeys(Workload):
     @classmethod
     @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
-        """See Workload. Each shard gets one."""
+        """Return a workload for each shard of the store, with its first keys written."""
         workloads = []
         for layout in find_layouts(store, opening):
             workload = cls(store, layout, opening.clock, opening.cut_off)
@@ -129,7 +129,10 @@ class HotKeys(Workload):
 
     @override
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
-        """See Workload. A store that has reached its quota may refuse any write."""
+        """Return the kinds of operation that must work again once all probes pass.
+
+        There are none at the store's quota, where it may refuse any write.
+        """
         if self.store.quota.times_full:
             return ()
         if self.store.has_rotation:  # one operation says nothing about the other servers
@@ -162,7 +165,10 @@ class HotKeys(Workload):
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """See Workload. Keys are read until they have settled, or have shown harm."""
+        """Read the pending keys, as one pass of the audit.
+
+        Keys are read until they have settled, or have shown harm.
+        """
         if is_late and self._pending and self.layout.overdue_from is None:
             self.layout.overdue_from = next_event()
         fenced_at = self._fence(audit)
@@ -190,7 +196,7 @@ class HotKeys(Workload):
         )
 
     def _fence(self, audit: Audit) -> float:
-        """Return the event from which a stale read is harm, before the budget is used up."""
+        """Write a fence, and return the event from which a stale read is harm, or infinity."""
         store = self.store
         may_fence = audit.has_recovered and not audit.down and self.layout.overdue_from is None
         if not (may_fence and self._was_stale):
@@ -203,7 +209,7 @@ class HotKeys(Workload):
         return check_keys(HotKeyLog(self.layout, self.operations()))
 
     def _read_pending(self) -> bool:
-        """Return whether any read was answered."""
+        """Read the pending keys, and return whether any read was answered."""
         since = next_event()
         # In the same order, a few keys that cannot be read would always hide those behind them.
         shuffled = {

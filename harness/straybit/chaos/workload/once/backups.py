@@ -11,7 +11,7 @@ from straybit.chaos.workload.once.keys import UniqueKeys
 
 
 class BackupWitness:
-    """Each method reads all keys through every node."""
+    """A reader of all keys through every node, at the moments around a backup."""
 
     def __init__(self, keys: UniqueKeys) -> None:
         self._keys = keys
@@ -45,8 +45,11 @@ class BackupWitness:
 
 
 class BackupFollower(ValueWriter):
-    """For a disaster. Its checker must know what the `backup` of its layout excuses."""
+    """A workload that can take part in a `Disaster`.
+
+    Its checker must know what the `backup` of its layout excuses.
+    """
 
     @abstractmethod
     def follow_backup(self) -> BackupWitness:
-        """Return what reads its data."""
+        """Return a witness that reads the workload's data around a backup."""

@@ -32,9 +32,12 @@ RUSH_S = 0.2
 """How long before a kill the rush begins. A client that rests joins with its next burst."""
 MAX_RUSH_BYTES = 1_000_000
 HEAD_START_S = 10.0
-"""A storm spreads the data that a run may write over its length, and may be this far ahead."""
+"""How many seconds a storm's load may be ahead of an even spread of its data."""
 STORM_TIMEOUT_S = 2.0
-"""A write may hang long after a failover. Its client would miss the next faults of a storm."""
+"""The time limit for a write of the load in a storm.
+
+A write may hang long after a failover, and its client would miss the next faults.
+"""
 
 
 class Bursts:
@@ -82,7 +85,7 @@ class Bursts:
             self._rushes_until_bytes = 0
 
     def _send_burst(self, node: str) -> float:
-        """Return the time until the next one."""
+        """Send one client's share of a burst, and return the time until the next burst."""
         clock = self._keys.clock
         number = math.floor((clock.now() - self._began) / INTERVAL_S + 1e-6)
         began = self._began + number * INTERVAL_S
@@ -125,7 +128,10 @@ class Bursts:
         return now >= self._rests_from
 
     def _take(self, number: int) -> bool:
-        """Claim a write of a burst. What earlier ones have missed is not made up for."""
+        """Claim one write of a burst, and return whether any was left.
+
+        What earlier ones have missed is not made up for.
+        """
         with self._lock:
             self._sent = max(self._sent, math.floor(number * self._per_burst))
             if self._sent + 1 > (number + 1) * self._per_burst:

@@ -15,7 +15,10 @@ from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.pacer import WorkloadClock
 
 PATIENCE_S = 0.5
-"""The next pass of the audit tries again, since the fence itself may be lost."""
+"""How long to wait for the fence to show.
+
+The next pass of the audit tries again, since the fence itself may be lost.
+"""
 
 
 def has_caught_up(store: Store, path: KeyPath, clock: WorkloadClock) -> bool:

@@ -16,7 +16,10 @@ from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import describe_error
 
 FIRST_ROUND_WRITES = 20
-"""Each later round doubles the total, so that a short log gets little."""
+"""How many writes the first round of filler has.
+
+Each later round doubles the total, so that a short log gets little.
+"""
 MAX_ROUND_S = 3.0
 
 
@@ -37,11 +40,11 @@ class Filler:
 
     @property
     def is_used_up(self) -> bool:
-        """Whether it has written all the bytes that it may."""
+        """Whether the filler has written all the bytes that it may."""
         return self.size >= self._max_bytes
 
     def write(self, leader: str) -> None:
-        """Write once. Raises OSError."""
+        """Send one write of filler. Raises OSError."""
         self._room.take(1, self.size // max(1, self.writes))  # all writes have the same size
         size = self._log.write_filler(leader)
         with self._lock:
@@ -60,7 +63,10 @@ class Filler:
         on_each(run_client, range(self._log.clients), self._clock)
 
     def find_keepers(self, nodes: Sequence[str], position: int) -> list[str]:
-        """Return the nodes that still have a position. Raises OSError and EndlessLogError."""
+        """Trim the nodes' logs, and return the nodes that still have a position.
+
+        Raises OSError and EndlessLogError.
+        """
         for node in nodes:
             try:
                 self._log.trim(node)
@@ -69,6 +75,9 @@ class Filler:
         return [node for node in nodes if not self._log.has_dropped(node, position)]
 
     def remove(self, leader: str) -> None:
-        """Remove it. If that fails, it goes with the other data at the end of the run."""
+        """Remove the filler from the store.
+
+        If that fails, it goes with the other data at the end of the run.
+        """
         with suppress(OSError):
             self._log.remove_filler(leader)

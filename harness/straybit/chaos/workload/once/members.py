@@ -14,11 +14,11 @@ from straybit.chaos.workload.once.keys import UniqueKeys
 
 
 class MemberFollower(Capability):
-    """For `Join` and `Retire`: a workload that can go on while its store's nodes change."""
+    """A workload that can go on while nodes join or leave its store."""
 
     @abstractmethod
     def admit(self, node: str) -> Newcomer | None:
-        """Expect the data on a node that the store has just got, if it can show its own copy."""
+        """Start expecting the data on a new node, if it can show its own copy."""
 
     @abstractmethod
     def dismiss(self, node: str) -> None:
@@ -26,7 +26,7 @@ class MemberFollower(Capability):
 
 
 def remove_from_layout(keys: UniqueKeys, node: str) -> None:
-    """Stop using a node. What it has acknowledged is still owed."""
+    """Remove a node from a workload's layout. Its acknowledged writes must still survive."""
     layout = keys.layout
     keys.readers = without(keys.readers, node)
     layout.writers = without(layout.writers, node)
@@ -37,7 +37,9 @@ def remove_from_layout(keys: UniqueKeys, node: str) -> None:
 
 
 class Newcomer:
-    """Tells when a new node has the data from before its start. The audit checks the rest.
+    """A check of whether a new node has got the data from before its start.
+
+    The audit checks the rest.
 
     It calls `send_through` once clients may use the node. Before that, the node may be a store
     of its own, which rightly drops its writes when it is told to join.
@@ -72,7 +74,7 @@ class Newcomer:
         self._send_through([self._node])
 
     def find_lack(self) -> Iterator[Problem]:
-        """Read, and yield a problem unless it has what it must."""
+        """Read the new node, and yield a problem if it lacks data that it must have."""
         if self._has_all:
             return
         node = self._node
@@ -95,7 +97,10 @@ class Newcomer:
             self._use()
 
     def _find_shard(self, log: StoreLog, holdings: Mapping[str, Reading], shown: set[str]) -> None:
-        """A node that has a copy of some write of a shard follows its log, and so owes them all."""
+        """Add the new node to the holders of each shard of which it has some write.
+
+        Such a node follows that shard's log, and so must get all its writes.
+        """
         holders = {}
         for writer, nodes in log.layout.holders.items():
             others = without(nodes, self._node)

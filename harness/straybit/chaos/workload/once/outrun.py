@@ -24,15 +24,18 @@ from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.recorder import describe_error
 
 MARKED_KEYS = 500
-"""A copy that lacks one write in a hundred has all of these less than once in a hundred times."""
+"""How many keys are written that only a full copy can bring to an absent node.
+
+A copy that lacks one write in a hundred has all of these less than once in a hundred times.
+"""
 
 
 class LogOutrunner(Capability):
-    """For `outrun_log`: a workload whose audit can check a full copy."""
+    """A workload whose audit can check a full copy, as `outrun_log` needs."""
 
     @abstractmethod
     def plan_outrun(self, *, away: Sequence[str], peers: Sequence[str], max_bytes: float) -> Outrun:
-        """Return the way to leave some replicas behind their peers."""
+        """Return an `Outrun` that leaves the replicas that are `away` behind their peers."""
 
 
 class Outrun:
@@ -54,7 +57,9 @@ class Outrun:
         self._error = ""
 
     def run(self, is_late: Callable[[], bool], *, patience_s: float) -> list[FullCopy]:
-        """Return a record for each node. Raises InvalidTrial at a limit.
+        """Write until the peers have dropped the log, and return a record for each absent node.
+
+        Raises InvalidTrial at a limit.
 
         Errors may last for `patience_s`, as they do during an election.
         """

@@ -22,7 +22,7 @@ SAMPLE_SIZE = 20
 
 
 class KeyRounds:
-    """Changes the log and the layout of `keys`, and keeps their `archive`."""
+    """The bookkeeping that carries write-once keys from one round of a storm to the next."""
 
     def __init__(self, keys: UniqueKeys) -> None:
         self.archive = Archive(SAMPLE_SIZE)

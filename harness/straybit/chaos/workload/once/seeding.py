@@ -14,9 +14,9 @@ from straybit.chaos.workload.values import value_of
 SEED_WRITES = 6
 """How many acknowledged writes exist before each fault."""
 SEED_JOBS = 2
-"""The same if each takes a worker some time."""
+"""How many writes precede each fault if each takes a worker some time."""
 TELLING_LOSSES = 3
-"""A node that has lost all of this many writes does not store them at all."""
+"""How many lost writes through a node, with none kept, show that it never stores any."""
 
 
 def seed(keys: UniqueKeys, timeout_s: float) -> None:

@@ -21,9 +21,9 @@ SURVEY_WRITES = 40
 A node that holds three quarters of all data shows all of them once in 100,000 times.
 """
 MAX_LOST_SHARE = 0.125
-"""A node that lacks more of them is taken for a shard."""
+"""The largest share of writes that a node may lack before it is taken for a shard."""
 SURVEY_TIMEOUT_S = 15.0
-"""How long a store may take to accept those writes, and again to copy them."""
+"""How long a store may take to accept the survey's writes, and again to copy them."""
 _PARTLY_SHOWN = (
     "A write must fail unless it was stored, and the reads must cover every node's data."
 )
@@ -57,7 +57,10 @@ class Survey:
             raise TargetError(self._store.explain(self._path, problem, advice=advice))
 
     def _find_loss_on_replica(self) -> str:
-        """A node that lacks a few writes is no shard if it gets all further ones."""
+        """Return a line if a replica has lost some writes without a fault, or "".
+
+        A node that lacks a few writes is not a shard if it gets all further ones.
+        """
         keys = self._keys
         first = set(keys.acknowledged)
         suspects = [
@@ -108,7 +111,10 @@ class Survey:
         path.oldest_writes = list(self._keys.so_far().promised.values())
 
     def _require_copies(self, told: StoreSurvey) -> None:
-        """The nodes say that each keeps all data, so one that shows less is no shard."""
+        """Treat every node as a replica, since each says that it keeps all data.
+
+        Raises TargetError if one shows none of the writes.
+        """
         path = self._path
         for node, reading in self._holdings.items():
             if len(reading.missing) == len(self._keys.acknowledged):
@@ -121,7 +127,10 @@ class Survey:
         path.required = set(path.readers)
 
     def _confirm_holders(self, likely: Mapping[str, set[str]]) -> dict[str, tuple[str, ...]]:
-        """Write until chance cannot explain that a shard has all writes through some node."""
+        """Return the nodes that hold all writes through each writer.
+
+        This writes until chance cannot explain that a shard has them all.
+        """
         keys, shards = self._keys, self._path.shards
         writers = [writer for writer, nodes in likely.items() if nodes & shards]
         if not writers:

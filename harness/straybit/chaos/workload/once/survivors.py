@@ -11,7 +11,7 @@ from straybit.chaos.workload.recorder import next_event
 
 
 def have_settled(keys: UniqueKeys, survivors: Sequence[str]) -> bool:
-    """Read through them, and return whether all answer, and no write can be on its way.
+    """Return whether the surviving nodes all answer, and no write can still be on its way.
 
     Even a write that none of them shows may appear, once they have elected a leader.
     """

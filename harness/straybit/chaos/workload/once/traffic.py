@@ -15,16 +15,19 @@ WRITE_INTERVAL_S = 0.2
 WRITES_PER_READ = 3
 SLOW_WRITE_S = 1.0
 SLOW_WRITE_FACTOR = 4
-"""A write hangs if it takes this long, and this many times as long as the quickest before it."""
+"""How many times longer than the quickest one a write must take to count as hanging."""
 MAX_WRITES_IN_FLIGHT = 12
-"""The limit for each node."""
+"""The most writes in progress through each node."""
 CHEAP_SLOW_WRITE_S = 0.5
 CHEAP_WRITES_IN_FLIGHT = 20
-"""The same two for a store that takes a load. Each write that hangs holds a connection."""
+"""The most writes in progress through each node of a store that takes a load.
+
+Each write that hangs holds a connection.
+"""
 RECENT_KEYS = 2
 """How many of the latest keys a read asks for, if each takes a request."""
 RECENT_UNDER_LOAD = 10
-"""The same under a load, for the steady writes and again for all."""
+"""How many of the latest steady keys, and of all keys, a read asks for under a load."""
 
 
 class SteadyKeys:
@@ -62,7 +65,7 @@ class SteadyKeys:
         self.interval_s = WRITE_INTERVAL_S * conditions.slow_motion * lightness
 
     def tick(self, number: int) -> None:
-        """Begin the next operations."""
+        """Begin the next steady writes, and at some ticks the reads."""
         keys = self._keys
         is_resting = self._conditions.is_resting() and keys.path.write in keys.store.probed_kinds
         if self._conditions.must_wait() or is_resting:

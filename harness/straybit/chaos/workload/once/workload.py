@@ -50,11 +50,17 @@ from straybit.chaos.workload.recorder import next_event
 
 FAILURES_OF_REPLICA = 2
 FAILURES_OF_SHARD = 10
-"""How many failed writes chance cannot explain. A shard refuses the keys of all others."""
+"""How many failed writes through a shard are too many to be chance.
+
+A shard refuses the keys of all others.
+"""
 
 
 class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollower, LogOutrunner):
-    """Writes a new key through every node, again and again. Faults of data aim at its `keys`."""
+    """The usual workload, which keeps writing new keys through every node.
+
+    Faults of data aim at its `keys`.
+    """
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
         self.values = self.keys = UniqueKeys(store, store.path, clock)
@@ -80,7 +86,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
     @classmethod
     @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
-        """See Workload. It neither writes through nodes that are down, nor waits for their data."""
+        """Store the first keys, and return the workload.
+
+        It neither writes through nodes that are down, nor waits for their data.
+        """
         if loss := store.path.early_loss:
             raise NotReadyError(loss, is_loss=True)
         workload = cls(store, opening.clock)
@@ -174,7 +183,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return self.keys.write_through(nodes)
 
     def write_for_flip(self) -> None:
-        """Like `write_now`, but let the audit read these keys even if their writes fail."""
+        """Write once through each node, and let the audit read these keys even if that fails."""
         key_by_node = {node: self.keys.new_key() for node in self.layout.writers}
         self._exposed = list(key_by_node.values())
 
@@ -226,7 +235,9 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[Problem]:
-        """See SpotChecker. If each key takes a request, only those around the fault are read.
+        """Yield a problem for each node that lacks a write from before `since`, or fails.
+
+        If each key takes a request, only those around the fault are read.
 
         The others are left to the last audit, or a trial would slow down with each fault.
         So is the backlog of an application.
@@ -249,7 +260,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def is_lost_everywhere(self, before: float) -> bool:
-        """See SpotChecker. Only an audit tells a loss from a backlog."""
+        """Return whether all nodes answer, and lack a write that was acknowledged `before`.
+
+        For an application, this is false: only an audit tells a loss from a backlog.
+        """
         if self.layout.is_application:
             return False
         holdings = self.keys.read_everywhere(TrialStage.INTERLUDE)
@@ -281,7 +295,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """See Workload. Each pass reads all acknowledged writes through every node."""
+        """Read all acknowledged writes through every node, as one pass of the audit."""
         store, earlier = self.store, self._suspects
         may_fence = store.replicates_one_log and audit.has_recovered and not audit.down
         is_fenced = bool(may_fence and earlier) and has_caught_up(store, store.path, self.clock)
@@ -315,7 +329,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return self.store.is_single_server and bool(errors) and errors.issubset(audit.refusals)
 
     def _wait_for_backlog(self, backlog: BacklogAudit, audit: Audit, *, is_late: bool) -> Owed:
-        """Neither that nor the reads are part of the recovery: straybit has caused both."""
+        """Return whether the audit must go on waiting for an application's workers.
+
+        Neither that wait nor the reads count as recovery time: straybit has caused both.
+        """
         ledger = check_ledger(self.keys.so_far())
         missing = {write.key for write in (*ledger.lost, *ledger.late)}
         lag = [Problem.unreadable(node, error) for node, error in ledger.unreadable.items()]
@@ -323,7 +340,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return Owed(lag=lag, is_pending=backlog.is_pending(missing, is_late=is_late) or may_answer)
 
     def _confirmed_ledger(self) -> LedgerFindings:
-        """Repeat the doubtful parts of a good audit, which may have met good replicas by luck."""
+        """Return the ledger, after repeating the doubtful reads of an audit that looks good.
+
+        It may have met good replicas by luck.
+        """
         log = self.keys.so_far()
         if (ledger := check_ledger(log)).has_wrong_data:
             return ledger
@@ -348,7 +368,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return [*keys[:1], *keys[-1:]] if self.keys.path.reads_singly else keys
 
     def _find_lag_in(self, ledger: LedgerFindings, audit: Audit) -> list[Problem]:
-        """New writes may always lag."""
+        """Return the nodes that cannot be read, or lack writes from before the recovery.
+
+        Newer writes may always lag.
+        """
         problems = []
         if any(write.ended < audit.since for write in ledger.lost):
             name = self.layout.name
@@ -394,7 +417,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
-        """See Workload. Only new keys count, since a test may erase data."""
+        """Return probes that write and read new keys after the trial.
+
+        Only new keys count, since a test may erase data.
+        """
         if not self.is_probe or self.layout.why_stopped:
             return ()
         earlier = self.keys.so_far()

@@ -16,19 +16,22 @@ from straybit.chaos.workload.recorder import OperationLog, Recorder
 
 HOT_LISTS = 6
 LIFETIMES = (12, 4, 4, 4)
-"""After how many appends a new list takes the place of one, in turn.
+"""The numbers of appends, in turn, after which a list is replaced by a new one.
 
 Most are short, because an insert takes other paths than an update, as in PostgreSQL 12.3's bug.
 """
 MAX_STEPS = 4
 APPEND_BYTES = 100
-"""What an append may cost a store, with the new version of its row."""
+"""The bytes that an append may cost a store, with the new version of its row."""
 
 _Step = tuple[int, int | None]
 
 
 class Series:
-    """No transaction uses the lists of two series, so each can be judged alone. Thread-safe."""
+    """A set of lists with the log of their transactions. Thread-safe.
+
+    No transaction uses the lists of two series, so each can be judged alone.
+    """
 
     def __init__(self, store: Store, clock: WorkloadClock, level: str) -> None:
         self.log = OperationLog()

@@ -28,7 +28,7 @@ RATE = 700.0
 """The most transactions a second, unless the store's rate is fixed."""
 CLIENTS = 8
 MIN_CLIENTS_PER_NODE = 3
-"""If several nodes take writes, they share the clients."""
+"""The least number of clients for each node, when several nodes share the clients."""
 TIMEOUT_S = 3.0
 IDLE_S = 0.1
 """The pause of a client whose node takes no writes, and of one that goes through a proxy."""
@@ -37,7 +37,10 @@ REPLICA_READS = 3
 
 
 class TransactionClients:
-    """`series` returns the lists that are in use."""
+    """The clients that run transactions on one store.
+
+    `series` returns the lists that are in use.
+    """
 
     def __init__(
         self, store: Store, clock: WorkloadClock, series: Callable[[], Series], dice: random.Random
@@ -58,7 +61,10 @@ class TransactionClients:
         conditions: Conditions,
         may_run: Callable[[], bool],
     ) -> None:
-        """Run them until `pacer` is closed. The load of the usual workload takes room, too."""
+        """Run the clients until `pacer` is closed.
+
+        The load of the usual workload takes room, too.
+        """
         load = self._store.load
         wanted = (load and load.rate) or RATE / (conditions.store_count * conditions.slow_motion)
         rate, layout.why_light = fit_rate(wanted, self._store.room, storm_s=conditions.storm_s)

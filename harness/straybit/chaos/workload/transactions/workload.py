@@ -38,12 +38,18 @@ from straybit.chaos.workload.transactions.traffic import TransactionClients
 
 LISTS_PER_READ = 500
 WARM_UP_S = 20.0
-"""How long it may take until there are enough for a verdict. A fault may stop all later ones."""
+"""How long to wait for enough transactions for a verdict, before the fault.
+
+A fault may stop all later ones.
+"""
 POLL_S = 0.1
 
 
 class Transactions(Workload):
-    """Each round of a storm has a series of its own, so none has anything left to read."""
+    """The workload of transactions, which read and append to lists.
+
+    Each round of a storm has a series of its own, so none has anything left to read.
+    """
 
     name = "transactions"
     noun = "the workload of transactions"
@@ -93,7 +99,7 @@ class Transactions(Workload):
 
     @override
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
-        """See Workload. The first time, it waits until the transactions are under way."""
+        """Start the clients. The first time, wait until their transactions are under way."""
 
         def may_run() -> bool:
             return self.is_within_limits(self._series.count, conditions.max_writes)
@@ -125,7 +131,10 @@ class Transactions(Workload):
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """See Workload. A list is read again through each node that lacks a value of it."""
+        """Read the lists through each node, as one pass of the audit.
+
+        A list is read again through each node that lacks a value of it.
+        """
         store = self.store
         may_fence = self._was_lacking and audit.has_recovered and not audit.down
         is_fenced = may_fence and has_caught_up(store, store.path, self.clock)
@@ -145,7 +154,7 @@ class Transactions(Workload):
         )
 
     def _read_pending(self, node: str) -> Sequence[int]:
-        """Return the lists that are left after the first error."""
+        """Read a node's pending lists, and return those that are left after the first error."""
         keys = self._pending[node]
         with suppress(Exception):  # the log has it
             while keys:
@@ -170,7 +179,9 @@ class Transactions(Workload):
 
 
 def _try_first_transaction(store: Store, nodes: Sequence[str], opening: Opening) -> Isolation:
-    """Return the isolation of the first node that commits one. Raises NotReadyError.
+    """Commit one transaction, and return the isolation of the first node that took it.
+
+    Raises NotReadyError.
 
     A session keeps the default level with which it began, so this asks a new one.
     """
