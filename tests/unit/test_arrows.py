@@ -219,7 +219,7 @@ COMPOSE_STACK = (
     ("writes",),
     ("system",),
     ("copying",),
-    ("launch",),
+    ("launch", "patching"),
     ("session",),
     ("maintenance", "drafting"),
     ("backups",),

@@ -4,6 +4,7 @@
     ranking     the order of a run's failures, and of the causes of each
     records     `Cause`, `Remedy` and `Defect`
     changes     the typed changes to a compose file, and the steps that keep the data
+    fix         the changes and the steps of all causes of a run
     wording     the lines that a failure shows
 
 The other modules have one function for each cause, which takes facts and returns a `Cause`:

@@ -10,6 +10,8 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from straybit.quoting.dollars import escape_dollars
+
 
 class RestartPolicy(msgspec.Struct, frozen=True, tag="restart"):
     """A `restart` policy for a service, instead of any that it has."""
@@ -99,10 +101,16 @@ class PinnedImage(msgspec.Struct, frozen=True, tag="image"):
 
 
 class StoreFlag(msgspec.Struct, frozen=True, tag="flag"):
-    """More `arguments` for the command of a store's server."""
+    """More `arguments` for the command of a store's server, which is one of the `programs`."""
 
     service: str
     arguments: tuple[str, ...]
+    programs: tuple[str, ...] = ()
+
+    @property
+    def setting(self) -> str:
+        """The line in the service. Only the user knows where the server is started."""
+        return f"# start the server with: {' '.join(self.arguments)}"
 
 
 Change = (
@@ -137,14 +145,14 @@ KeepingStep = CarryFolder | StoreCommand
 """What must happen before the `up` that applies the changes, or else that loses data."""
 
 
-def list_additions(changes: Sequence[NamedVolume | HostName]) -> Iterator[str]:
-    """Yield the lines of YAML that add volumes and host names to a compose file."""
+def list_additions(changes: Sequence[Change]) -> Iterator[str]:
+    """Yield the lines of YAML that add some changes to a compose file."""
     volumes = [change for change in changes if isinstance(change, NamedVolume)]
-    host_names = [change for change in changes if isinstance(change, HostName)]
+    others = [change for change in changes if not isinstance(change, NamedVolume)]
     yield "services:"
     for service in dict.fromkeys(change.service for change in changes):
         yield f"  {service}:"
-        yield from (f"    {one.setting}" for one in host_names if one.service == service)
+        yield from (f"    {one.setting}" for one in others if one.service == service)
         if mounts := [f"{one.name}:{one.point}" for one in volumes if one.service == service]:
             yield f"    volumes: {_as_yaml(mounts)}"
     if volumes:
@@ -155,4 +163,4 @@ def list_additions(changes: Sequence[NamedVolume | HostName]) -> Iterator[str]:
 
 
 def _as_yaml(value: str | Sequence[str]) -> str:
-    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
+    return escape_dollars(json.dumps(value, ensure_ascii=False))

@@ -83,10 +83,12 @@ class FlagFacts(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     If adding them would lose data, as `otherwise` says, the running server gets `run_first`.
     That has taken effect when `query` returns all of `until`.
+    A patch only adds them to a command that begins with one of the `programs`, or with a flag.
     """
 
     arguments: str
     """Separated by spaces. Masking only spares a text that stands like this in our own files."""
+    programs: tuple[str, ...]
     run_first: str = ""
     query: str = ""
     until: tuple[str, ...] = ()
@@ -115,7 +117,7 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     With `is_in_memory`, even a clean stop loses all data, so every change needs the remedy first.
     With `needs_steps`, merely changing the setting loses data, so `init` names the remedy, too.
     `manual` is the page that documents the harm. A test in containers must confirm each `remedy`.
-    If the remedy is a `flag` of the server, give that instead of a sentence.
+    If the remedy is a `flag` of the server, give that. It needs no sentence then.
     """
 
     faults: tuple[str, ...]
@@ -141,13 +143,14 @@ class Weakness(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def remedy(self) -> str:
         """The sentences of its remedy, or an empty string if none is known."""
-        return self.flag.describe() if self.flag else self.written_remedy
+        return self.written_remedy or (self.flag.describe() if self.flag else "")
 
     def remedy_for(self, services: Sequence[str]) -> Remedy | None:
         """Return the remedy for the servers in these services, if one is known."""
         if (flag := self.flag) is None:
             return Remedy(self.remedy) if self.remedy else None
-        changes = tuple(StoreFlag(service, tuple(flag.arguments.split())) for service in services)
+        arguments = tuple(flag.arguments.split())
+        changes = tuple(StoreFlag(service, arguments, flag.programs) for service in services)
         steps = (StoreCommand(one, flag.run_first, flag.query, flag.until) for one in services)
         return Remedy(self.remedy, changes, tuple(steps) if flag.run_first else ())
 
@@ -245,6 +248,8 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     If the pattern `listeners` finds a list of `NAME://HOST:PORT` in those files, each is tried.
     `variables` are patterns for the command line, whose named groups replace the `defaults`.
     `client` becomes the first of the `clients` with which the command `login` succeeds.
+    `send` defines a shell function of that name, for the `run_first` of a flag. It runs in the
+    server's container, and can read the container's arguments from its input, one on each line.
     `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
     `message_check` is the one of the `checks` that logs a wrong checksum in a routine message.
     Set `is_linearizable` only if the store documents that for its driver's defaults.
@@ -285,6 +290,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     defaults: dict[str, str] = {}
     clients: tuple[str, ...] = ("",)
     login: str = ""
+    send: str = ""
     s3_keys: tuple[S3Keys, ...] | None = None
     checks: dict[str, str] = {}
     message_check: str = ""

@@ -1,91 +1,152 @@
-"""The steps that apply any change to an application without losing its data. No I/O.
+"""The commands of `saving_commands.py` as the user gets them: as a script, or to paste. No I/O.
 
-Every change makes `up` replace containers, and a new container has only its image and its mounts.
-So the steps save all that is outside the mounts, replace the containers, and put it back.
-They are the same with and without a new volume, since the files return to the same paths.
-
-They are one chain of `&&`, so that nothing is replaced unless all is saved.
-The chain begins with `mkdir`, so a second run cannot overwrite what the first has saved.
+If they would do more than was asked for, they refuse to run until the user sets a variable.
 """
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator
-from pathlib import PurePosixPath
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from straybit.journal.unsaved import UnsavedData, UnsavedPath
+from straybit.causes.changes import HostName, PinnedImage, StoreCommand
+from straybit.causes.fix import Fix
+from straybit.journal.unsaved import PendingUpdate, UnsavedData, UserContainer
+from straybit.report.suite.saving_commands import (
+    FOLDER,
+    Stage,
+    find_replaced,
+    list_commands,
+    list_update_commands,
+)
 
 TITLE = "Before the next `up`"
-FOLDER = "saved-data"
+CONSENT = "GO_AHEAD"
+"""The variable that lets the commands run in spite of a warning."""
+
+_KEEP_FOLDER = f"Keep {FOLDER} until you have seen your data."
+_AFTER_FAILURE = {
+    Stage.PREPARE: (
+        "Nothing is stopped or replaced. Remove the cause, and repeat this script. Do not run `up` "
+        f"before that. If {FOLDER} is in the way, rename it: it may be from an earlier run."
+    ),
+    Stage.SAVE: (
+        "Nothing is replaced, but services may be stopped. Remove the cause, "
+        f"rename {FOLDER}, and repeat this script. Do not run `up` before that."
+    ),
+    Stage.REPLACE: (
+        f"Keep {FOLDER}: it may have the only copy of your files. Remove the cause, "
+        "and run that step and the later ones by hand."
+    ),
+}
+"""What the script says if a command fails, from each of these stages on."""
 
 
 def merge_unsaved(parts: Iterable[UnsavedData]) -> UnsavedData:
     """Return all that several tests have found in one application."""
     parts = list(parts)
+    containers: dict[str, UserContainer] = {}
+    for one in (one for part in parts for one in part.containers):
+        if one.is_in_memory or one.name not in containers:  # only some tests survey a store
+            containers[one.name] = one
+    pending = [part.pending for part in parts if part.pending is not None]
     return replace(
-        parts[0] if parts else UnsavedData(),
+        next((part for part in parts if not part.is_unread), UnsavedData()),
         paths=tuple(dict.fromkeys(path for part in parts for path in part.paths)),
         precautions=tuple(dict.fromkeys(line for part in parts for line in part.precautions)),
+        containers=tuple(containers.values()),
+        pending=tuple(dict.fromkeys(one for part in pending for one in part)) if pending else None,
+        is_unread=any(part.is_unread for part in parts),
     )
+
+
+# -- for changes that the user makes ---------------------------------------------------------------
 
 
 def describe_steps(unsaved: UnsavedData) -> list[str]:
     """Return the lines that follow `TITLE`, if there is anything to lose. Commands are indented."""
-    paths = [one for one in unsaved.paths if not any(_covers(o, one) for o in unsaved.paths)]
-    if not paths:
+    commands = [command.text for command in list_update_commands(unsaved)]
+    if not commands:
         return list(unsaved.precautions)
-    *earlier, last = _list_commands(replace(unsaved, paths=tuple(paths)))
+    warnings = []
+    if unsaved.pending:
+        warnings.append(
+            f"{_describe_pending(unsaved.pending)} "
+            f"Take that back first, or else agree to it with `{CONSENT}=yes`."
+        )
+        commands.insert(0, f': "${{{CONSENT}:?this would also apply your pending update}}"')
+    *earlier, last = commands
     return [
         *unsaved.precautions,
+        *warnings,
         "A new container loses what the old one has outside volumes. "
         "So make your changes, build your images, and then run this instead of `up`:",
         *(f"    {command} &&" for command in earlier),
         f"    {last}",
-        f"If a step fails, go on from that step. Keep {FOLDER} until you have seen your data.",
+        f"If a step fails, go on from that step. {_KEEP_FOLDER}",
     ]
 
 
-def _covers(outer: UnsavedPath, inner: UnsavedPath) -> bool:
-    is_below = PurePosixPath(outer.path) in PurePosixPath(inner.path).parents
-    is_same_storage = (outer.container, outer.tar_image) == (inner.container, inner.tar_image)
-    return is_below and is_same_storage
+def _describe_pending(updates: Iterable[PendingUpdate]) -> str:
+    phrases = "; and it ".join(update.phrase for update in updates)
+    return f"These steps would also apply your pending update, which {phrases}."
 
 
-def _list_commands(unsaved: UnsavedData) -> Iterator[str]:
-    """`docker cp` keeps owners only in an archive, and `compose cp` cannot tell replicas apart."""
-    paths = unsaved.paths
-    compose = shlex.join(["docker", "compose", *unsaved.compose_options])
-    services = dict.fromkeys(one.service for one in paths)
-    files = {one: f"{FOLDER}/{one.service}-{number}.tar" for number, one in enumerate(paths, 1)}
-
-    yield f"mkdir -m 700 {FOLDER}"
-    yield from (_save_tmpfs(one, file) for one, file in files.items() if one.tar_image)
-    yield f"{compose} stop {' '.join(services)}"
-    yield from (_save(one, file) for one, file in files.items() if not one.tar_image)
-    yield f"{compose} create {' '.join(services)}"
-    yield from (_put_back(one, file) for one, file in files.items())
-    yield f"{compose} up -d"
-    if left_down := [name for name in unsaved.with_profile if name in services]:
-        yield f"{compose} up -d {' '.join(left_down)}"
+# -- for the patch ---------------------------------------------------------------------------------
 
 
-def _save(unsaved: UnsavedPath, file: str) -> str:
-    command = f"docker cp {shlex.quote(f'{unsaved.container}:{unsaved.path}')} - > {file}"
-    return f"({command} || test ! -s {file})" if unsaved.may_vanish else command
+def list_warnings(unsaved: UnsavedData, fix: Fix) -> list[str]:
+    """Return a sentence for each thing that the script of a fix would do besides applying it."""
+    if unsaved.is_unread:
+        return ["straybit could not list what your containers keep outside volumes."]
+    services = find_replaced(unsaved, fix)
+    warnings = []
+    if services and unsaved.pending is None:
+        warnings.append(
+            f"These steps would also apply any change of yours to {', '.join(services)}. "
+            "straybit only looks for those when it tests a copy."
+        )
+    updates = [one for one in unsaved.pending or () if one.service in services]
+    pins = [change for change in fix.changes if isinstance(change, PinnedImage)]
+    updates = [one for one in updates if PinnedImage(one.service, one.undoing_image) not in pins]
+    if updates:
+        warnings.append(_describe_pending(updates))
+    containers = [one for one in unsaved.containers if one.service in services]
+    return [*warnings, *dict.fromkeys(_list_losses(containers, fix))]
 
 
-def _save_tmpfs(unsaved: UnsavedPath, file: str) -> str:
-    relative = shlex.quote(f".{unsaved.path}")
-    return f"docker exec {unsaved.container} tar -cf - -C / {relative} > {file}"
+def _list_losses(containers: Sequence[UserContainer], fix: Fix) -> Iterator[str]:
+    saved = {step.service for step in fix.steps if isinstance(step, StoreCommand)}
+    for one in containers:
+        if one.is_in_memory and one.service not in saved:
+            yield f"{one.service} keeps its data only in memory, so these steps would empty it."
+        if one.needed_host_name and HostName(one.service, one.needed_host_name) not in fix.changes:
+            yield f"{one.service} would get another host name, and not find its data."
 
 
-def _put_back(unsaved: UnsavedPath, file: str) -> str:
-    """A container with a tmpfs often is `read_only`, and then refuses `docker cp`."""
-    if unsaved.tar_image:
-        run = f"docker run --rm -i -u 0 --network none --volumes-from {unsaved.container}"
-        return f"{run} --entrypoint tar {unsaved.tar_image} -xpf - -C / < {file}"
-    parent = PurePosixPath(unsaved.path).parent
-    return f"docker cp - {shlex.quote(f'{unsaved.container}:{parent}')} < {file}"
+def write_script(unsaved: UnsavedData, fix: Fix) -> str:
+    """Return the script for `sh` that applies a fix to the containers, once the files have it."""
+    lines = [
+        "#!/bin/sh",
+        "# Replace the containers that the patch changes, and keep their data.",
+        "# Apply the patch first, and run this in the folder where you ran straybit.",
+        "set -e",
+    ]
+    if warnings := list_warnings(unsaved, fix):
+        refusal = [*warnings, f"Nothing was done. To go on anyway, set {CONSENT}=yes."]
+        lines += ["", f'if [ "${CONSENT}" != yes ]; then']
+        lines += [f"  printf '%s\\n' {shlex.quote(sentence)} >&2" for sentence in refusal]
+        lines += ["  exit 1", "fi"]
+
+    commands = list_commands(unsaved, fix)
+    advice = dict(_AFTER_FAILURE)
+    lines += ["", """trap 'echo "Step $step of $0 has failed. $advice" >&2' EXIT"""]
+    for number, command in enumerate(commands, 1):
+        if sentence := advice.pop(command.stage, ""):
+            lines += ["", f"advice={shlex.quote(sentence)}"]
+        lines.append(f"step={number}; {command.text}")
+
+    has_folder = any(command.stage is Stage.RESTORE for command in commands)
+    closing = f"Done. {_KEEP_FOLDER}" if has_folder else "Done."
+    return "\n".join([*lines, "", "trap - EXIT", f"echo {shlex.quote(closing)}", ""])

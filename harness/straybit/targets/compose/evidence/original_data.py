@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.survey import StoreSurvey
-from straybit.journal.unsaved import UnsavedData, UnsavedPath
+from straybit.journal.unsaved import PendingUpdate, UnsavedData, UnsavedPath, UserContainer
 from straybit.stores.facts import KnownStore
 from straybit.stores.weaknesses import is_met
 from straybit.targets.compose.disks.volumes import point_around
@@ -45,6 +45,27 @@ class OriginalContainer:
     """The name of the anonymous volume at each of some mount points."""
     in_memory: Collection[str] = ()
     """The mount points of each tmpfs, if it runs."""
+    is_running: bool = True
+    refuses_copy: bool = False
+    lenders: tuple[str, ...] = ()
+
+    @property
+    def needs_host_name(self) -> bool:
+        """Whether a new container would get another host name, and then not find its data."""
+        return bool(self.store and self.store.names_data_after_host and not self.keeps_host_name)
+
+    def record(self, *, is_in_memory: bool) -> UserContainer:
+        """Return what the steps need to know about it."""
+        return UserContainer(
+            service=self.service,
+            name=self.name,
+            is_running=self.is_running,
+            store=self.store.kind if self.store else "",
+            needed_host_name=self.host_name if self.needs_host_name else "",
+            is_in_memory=is_in_memory,
+            refuses_copy=self.refuses_copy,
+            lenders=self.lenders,
+        )
 
     def list_unsaved(self, folders: Iterable[str]) -> Iterator[UnsavedPath]:
         """Yield what it has written. Each of the `folders` counts as a whole, even in a tmpfs."""
@@ -83,6 +104,7 @@ class OriginalData:
     """The names in the compose file, and those that the project's other volumes had there."""
     with_profile: tuple[str, ...] = ()
     compose_options: tuple[str, ...] = ()
+    pending: tuple[PendingUpdate, ...] | None = None
     why_unread: str = ""
 
     def containers_of(self, service: str) -> list[OriginalContainer]:
@@ -96,7 +118,13 @@ class OriginalData:
         paths: list[UnsavedPath] = []
         for one in self.containers:
             paths += one.list_unsaved(path for service, path in folders if service == one.service)
-        precautions = [*self._pin_host_names(), *self._save_memory(surveys)]
+        in_memory = dict(self._find_in_memory(surveys))
+        precautions = list(self._pin_host_names())
+        precautions += (
+            f"{service} keeps its data only in memory, so any stop empties it. "
+            f"Unless it is a cache, {remedy}"
+            for service, remedy in in_memory.items()
+        )
         if any(one.tar_image for one in paths):
             precautions.append("Let nothing write to a tmpfs while it is saved.")
         if self.why_unread:
@@ -109,22 +137,25 @@ class OriginalData:
             precautions=tuple(dict.fromkeys(precautions)),
             with_profile=self.with_profile,
             compose_options=self.compose_options,
+            containers=tuple(
+                c.record(is_in_memory=c.service in in_memory) for c in self.containers
+            ),
+            pending=self.pending,
+            is_unread=bool(self.why_unread),
         )
 
     def _pin_host_names(self) -> Iterator[str]:
         for one in self.containers:
-            if one.store and one.store.names_data_after_host and not one.keeps_host_name:
+            if one.store and one.needs_host_name:
                 yield (
                     f'Give {one.service} `hostname: "{one.host_name}"`, its present name. '
                     f"With any other, {one.store.name} does not find its data."
                 )
 
-    def _save_memory(self, surveys: Iterable[StoreSurvey]) -> Iterator[str]:
+    def _find_in_memory(self, surveys: Iterable[StoreSurvey]) -> Iterator[tuple[str, str]]:
+        """Yield each service whose store writes nothing to disk, with the remedy."""
         for name, node in (entry for survey in surveys for entry in survey.nodes.items()):
             for one in self.containers_of(service_of(name))[:1]:
                 for weakness in one.store.weaknesses if one.store else ():
                     if weakness.is_in_memory and is_met(weakness, node.settings):
-                        yield (
-                            f"{one.service} keeps its data only in memory, so any stop empties "
-                            f"it. Unless it is a cache, {weakness.remedy}"
-                        )
+                        yield one.service, weakness.remedy

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
@@ -12,8 +13,9 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
-from straybit.backends.containers.files import follow_links, is_folder
+from straybit.backends.containers.files import can_copy_files, follow_links, is_folder
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.journal.unsaved import PendingUpdate
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import (
     CONFIG_FILES,
@@ -39,7 +41,9 @@ def read_original(application: ContainerGroup) -> OriginalData:
     """Describe an application, or the one of which it is a copy."""
     if not isinstance(application, Application):  # `up` does not replace these
         return OriginalData()
+    pending = None
     if isinstance(application, ApplicationCopy):
+        pending = tuple(_list_pending(application))
         application = application.original
     declared = set(application.model.get("volumes") or ())
     services = {name: one or {} for name, one in application.model["services"].items()}
@@ -50,18 +54,35 @@ def read_original(application: ContainerGroup) -> OriginalData:
             if service_of(name) in services and (details := application.inspect(summary.id))
         }
         running = {service_of(name) for name, one in containers.items() if one.state.running}
-        readings = [partial(_describe, application, name, one) for name, one in containers.items()]
+        readings = [partial(_describe, application, name, containers) for name in containers]
         return OriginalData(
             containers=list(LIVE.together(readings, at_once=MAX_LISTINGS_AT_ONCE)),
             volume_names=declared.union(_list_volumes(application)),
             with_profile=tuple(name for name in sorted(running) if services[name].get("profiles")),
             compose_options=tuple(_list_options(application, containers.values())),
+            pending=pending,
         )
     except BackendError as error:  # advice must not change a verdict
         return OriginalData(volume_names=declared, why_unread=str(error))
 
 
-def _describe(application: Application, name: str, details: ContainerDetails) -> OriginalContainer:
+def _list_pending(copy: ApplicationCopy) -> Iterator[PendingUpdate]:
+    """Yield the changes of the next `up`, without the images that only this run has asked for."""
+    for change in copy.next_up.changes if not copy.update.revision else ():
+        own = change
+        if change.service in copy.update.images and change.old_image:
+            own = replace(change, new_image=change.old_image, has_new_image=False)
+        has_settings = bool(own.settings or own.mounts)
+        is_renamed = own.new_image != own.old_image
+        if has_settings or is_renamed or own.has_new_image:
+            undoing_image = own.old_image if is_renamed and not has_settings else ""
+            yield PendingUpdate(service=own.service, phrase=str(own), undoing_image=undoing_image)
+
+
+def _describe(
+    application: Application, name: str, containers: Mapping[str, ContainerDetails]
+) -> OriginalContainer:
+    details = containers[name]
     engine, config = application.engine, details.config
     settings = application.model["services"].get(service_of(name)) or {}
     store = guess_store(details, command_lines(engine, details) if details.state.running else ())
@@ -99,7 +120,20 @@ def _describe(application: Application, name: str, details: ContainerDetails) ->
             if ANONYMOUS_NAME.fullmatch(mount.name)
         },
         in_memory=in_memory if details.state.running else (),
+        is_running=details.state.running,
+        refuses_copy=not can_copy_files(engine, details.id),
+        lenders=_find_lenders(details, containers),
     )
+
+
+def _find_lenders(
+    borrower: ContainerDetails, containers: Mapping[str, ContainerDetails]
+) -> tuple[str, ...]:
+    """Return the services in whose namespaces a container is."""
+    host = borrower.host_config
+    modes = (host.network_mode, host.pid_mode, host.ipc_mode)
+    names = (name for name, one in containers.items() if f"container:{one.id}" in modes)
+    return tuple(map(service_of, names))
 
 
 def _list_configs(settings: Model) -> Iterator[str]:

@@ -97,7 +97,8 @@ def test_a_flag_comes_with_the_step_that_keeps_the_keys():
     survey = StoreSurvey(name="db", nodes={"a": node({"appendonly": "no"})})
     case = StoreCase(store=facts_for("redis"), faults=["Kill"], services=["a"], survey=survey)
     (cause,) = case.explain([Risk.LOST_WRITES])
-    assert cause.remedy.changes == (StoreFlag("a", ("--appendonly", "yes")),)
+    programs = ("redis-server", "valkey-server")
+    assert cause.remedy.changes == (StoreFlag("a", ("--appendonly", "yes"), programs),)
     (step,) = cause.remedy.steps
     assert (step.service, step.command) == ("a", "CONFIG SET appendonly yes")
     assert cause.remedy.text.startswith("run `CONFIG SET appendonly yes` on each running server")

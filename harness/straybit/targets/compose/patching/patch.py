@@ -1,0 +1,123 @@
+"""One patch with the changes of a fix, for `git apply` and for `patch -p1`."""
+
+from __future__ import annotations
+
+import codecs
+import difflib
+import io
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from types import MappingProxyType
+from typing import NamedTuple
+
+import msgspec
+
+from straybit.causes.changes import Change, HostName, NamedVolume, list_additions
+from straybit.quoting.patterns import MASK
+from straybit.targets.compose.patching.document import Document
+from straybit.targets.compose.patching.settings import write_change
+from straybit.targets.compose.patching.stack import Stack
+from straybit.targets.compose.patching.tree import PatchError
+
+
+class Refusal(NamedTuple):
+    """A `change` that is not in the patch. The `reason` is a clause."""
+
+    change: Change
+    reason: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Patch:
+    """The new content of the `files` that change, and their `diff`. Both may have passwords.
+
+    `written` has the changes that the files have afterwards, even if they had them before.
+    """
+
+    files: Mapping[str, bytes] = field(repr=False)
+    diff: bytes = field(repr=False)
+    written: tuple[Change, ...]
+    refused: tuple[Refusal, ...]
+
+    def describe_refused(self) -> Iterator[str]:
+        """Yield the lines that show what the user has to write by hand."""
+        for reason in dict.fromkeys(refusal.reason for refusal in self.refused):
+            yield f"Not in the patch, because {reason}:"
+            changes = [refusal.change for refusal in self.refused if refusal.reason == reason]
+            yield from (f"    {line}" for line in list_additions(changes))
+
+
+def patch_files(
+    files: Mapping[str, bytes],
+    changes: Sequence[Change],
+    *,
+    image_commands: Mapping[str, Sequence[str]] = MappingProxyType({}),
+    replicated: Collection[str] = (),
+) -> Patch:
+    """Return the patch for some files, which are in compose's order and have relative names.
+
+    `image_commands` has the `CMD` of each service's image.
+    The `replicated` services have several containers.
+    """
+    try:
+        stack = Stack({name: _read(name, content) for name, content in files.items()})
+    except PatchError as error:
+        refusals = tuple(Refusal(change, str(error)) for change in changes)
+        return Patch(files={}, diff=b"", written=(), refused=refusals)
+
+    written: list[Change] = []
+    refused: list[Refusal] = []
+    for change in sorted(changes, key=lambda change: not isinstance(change, HostName)):
+        try:
+            _check(change, replicated, refused)
+            stack = write_change(stack, change, image_commands)
+            written.append(change)
+        except PatchError as error:
+            refused.append(Refusal(change, str(error)))
+
+    contents = {name: _encode(stack.documents[name], old) for name, old in files.items()}
+    changed = {name: new for name, new in contents.items() if new != files[name]}
+    diff = b"".join(line for name in changed for line in _diff(name, files[name], changed[name]))
+    return Patch(files=changed, diff=diff, written=tuple(written), refused=tuple(refused))
+
+
+def _check(change: Change, replicated: Collection[str], refused: Sequence[Refusal]) -> None:
+    """Raise PatchError for a change that would do harm, whatever the files are like."""
+    if MASK.encode() in msgspec.json.encode(change):
+        raise PatchError("a part of it is masked as a secret")
+    if isinstance(change, NamedVolume | HostName) and change.service in replicated:
+        raise PatchError(f"the replicas of {change.service} would share it")
+    for earlier, _ in refused:
+        # A new container without it would not find its data.
+        if isinstance(earlier, HostName) and earlier.service == change.service:
+            raise PatchError(f"{change.service} must get its `hostname` at the same time")
+
+
+def _read(name: str, content: bytes) -> Document:
+    try:
+        return Document(content.decode("utf-8-sig"))
+    except UnicodeDecodeError:
+        raise PatchError(f"{name} is not in UTF-8") from None
+    except PatchError as error:
+        raise PatchError(f"{name} cannot be edited: {error}") from None
+
+
+def _encode(document: Document, old: bytes) -> bytes:
+    return document.text.encode("utf-8-sig" if old.startswith(codecs.BOM_UTF8) else "utf-8")
+
+
+def _diff(name: str, old: bytes, new: bytes) -> Iterator[bytes]:
+    """Yield the lines of a diff, without the header `diff --git`.
+
+    With that header, git takes the names as relative to the top of the repository.
+    In a subfolder, it would then skip the files, and report a success.
+    """
+    old_name, new_name = (_spell_name(f"{side}/{name}") for side in "ab")
+    old_lines, new_lines = (io.BytesIO(content).readlines() for content in (old, new))
+    for line in difflib.diff_bytes(difflib.unified_diff, old_lines, new_lines, old_name, new_name):
+        yield line if line.endswith(b"\n") else line + b"\n\\ No newline at end of file\n"
+
+
+def _spell_name(name: str) -> bytes:
+    """Return a file's name for a header. Both programs take a tab as its end."""
+    return name.encode(errors="surrogateescape") + (b"\t" if " " in name else b"")
