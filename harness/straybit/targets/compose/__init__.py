@@ -6,7 +6,7 @@ This package is a stack. Each part imports only from the rows below its own:
     backups                 run the commands of a backup and a restore, in a copy
     maintenance, drafting   upgrades, reboots and changes of members; `straybit init --file`
     session                 put the proxies in for one run, and leave the application as it was
-    launch                  start the application or a copy
+    launch, patching        start the application or a copy; the patch of a fix
     copying                 read the original, and make a copy of it
     system                  the backend and the system that trials see
     writes                  follow an id through the application, and say where it was lost
