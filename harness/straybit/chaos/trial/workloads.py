@@ -92,7 +92,7 @@ class Workloads:
         self.is_replayable = False
         """Whether `straybit replay` runs the same workload."""
         self.check_last: Callable[[WorkloadSet | None], None] = lambda _: None
-        """Gets the last workload before its writes are forgotten, unless a fault is active."""
+        """A check of the last workload before it is forgotten, unless a fault is active."""
         self._storm: StormLoad | None = None
         self._unsuited: set[tuple[WorkloadType, Store]] = set()
         self._reservation = threading.Lock()

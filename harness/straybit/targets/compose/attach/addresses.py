@@ -1,4 +1,4 @@
-"""Which service has which IP address; pure."""
+"""Map IP addresses to services. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from straybit_faults.attach.nftables import HostSet
 
 
 class AddressBook:
-    """The addresses of the services. All other addresses count as those of the test.
+    """A map between the services and their IP addresses.
+
+    All other addresses count as those of the test.
 
     A container that has exited keeps its addresses until another one takes them,
     because it usually gets them back when it starts again.

@@ -27,11 +27,12 @@ from straybit_faults.client import ProxyServer
 
 
 class Attachment:
-    """See `ApplicationProxies`. A link is created when its first connection arrives.
+    """The proxies that are attached to an application's running containers.
 
-    Call `start` first, and `close` in any case. `may_damage` is as in `Description`.
-    With `names_replicas`, each replica has links of its own, such as `web#2:db`.
-    For `hub`, see `Sidecars`.
+    This implements `ApplicationProxies`. A link is created when its first connection arrives. Call
+    `start` first, and `close` in any case. `may_damage` is as in `Description`. With
+    `names_replicas`, each replica has links of its own, such as `web#2:db`. For `hub`, see
+    `Sidecars`.
     """
 
     aims_at_paths = True
@@ -74,7 +75,7 @@ class Attachment:
 
     @property
     def server(self) -> ProxyServer:
-        """See ApplicationProxies."""
+        """The API of the proxy that serves all links."""
         return self.sidecars.hub
 
     def start(self) -> None:
@@ -87,7 +88,7 @@ class Attachment:
                 )
 
     def close(self) -> None:
-        """Detach. All connections that pass the proxy are closed."""
+        """Detach the proxies, which closes all connections that pass them."""
         if not self.is_closed:
             self.is_closed = True
             self.sidecars.close()
@@ -111,7 +112,7 @@ class Attachment:
                     self._find_or_create(ComposeLink(caller, sidecar.node, link.port), sidecar)
 
     def reserve_links(self, jobs: Collection[str] = ()) -> None:
-        """Link any two nodes or `jobs`, so that each link can get toxics before it is used.
+        """Create a link between any two nodes or `jobs`, so that it can get toxics before use.
 
         Its port is 0 until its first connection. From now on, new links record no traffic.
         """
@@ -148,7 +149,7 @@ class Attachment:
             return self._names[link]
 
     def _choose_name(self, link: ComposeLink, sidecar: Sidecar) -> str:
-        """Return `web:db` for the main port of a callee, and `web:db..PORT` for the others.
+        """Return a link's name: `web:db` for a callee's main port, or else `web:db..PORT`.
 
         The main port is the first that the compose file suggests, or else the first that is used.
         """
@@ -184,7 +185,7 @@ class Attachment:
         return TEST
 
     def callers(self) -> list[str]:
-        """See ApplicationProxies."""
+        """Return the services that call others, each after those that it calls."""
         links = self.used | self.bypassed
         callers = {link.caller for link in links} - {TEST}
         return [service for service in callees_first(links) if service in callers]
@@ -224,7 +225,10 @@ class Attachment:
         return closed
 
     def close_gaps(self) -> set[str]:
-        """See ApplicationProxies. A container's own firewall may keep them open."""
+        """Close the connections that bypass the proxy, and return the services that opened them.
+
+        A container's own firewall may keep them open.
+        """
         if self.is_closed:
             return set()
         self.sidecars.update()
@@ -237,17 +241,17 @@ class Attachment:
         return {link.caller for link in links}
 
     def bypassing_callers(self) -> set[str]:
-        """See ApplicationProxies."""
+        """Return the services that still have a connection which bypasses the proxy."""
         return {link.caller for link in self.direct()} - {TEST}
 
     def gaps(self) -> set[str]:
-        """See ApplicationProxies."""
+        """Return the services that may have had unseen traffic since `close_gaps`."""
         self.sidecars.update()
         missed = {sidecar.service for sidecar in self.sidecars if sidecar.has_missed}
         return self._gaps | missed | {link.callee for link in self.direct()}
 
     def unproxied_links(self) -> list[ComposeLink]:
-        """See ApplicationProxies."""
+        """Return the links that were used without a proxy, including those to outside servers."""
         outside = self._outside.links(self.sidecars)
         with self.sidecars.lock:
             for sidecar in self.sidecars:
@@ -255,7 +259,7 @@ class Attachment:
             return sorted({*self.direct(), *self._translated, *outside})
 
     def check_outside(self) -> None:
-        """See ApplicationProxies."""
+        """Raise EngineError if a service has called an outside server that is not allowed."""
         self._outside.check(self.sidecars)
 
     def _record_translated(self, sidecar: Sidecar) -> None:
@@ -263,7 +267,7 @@ class Attachment:
             self._translated.add(ComposeLink(self._caller_at(address), sidecar.service, port))
 
     def _remember(self, sidecar: Sidecar) -> None:
-        """Keep what a sidecar knows before it exits."""
+        """Save what a sidecar knows about outside calls and missed traffic, before it exits."""
         self._outside.record(sidecar, self.sidecars.hub.ask(sidecar.name, "destinations"))
         self._record_translated(sidecar)
         if sidecar.has_missed:

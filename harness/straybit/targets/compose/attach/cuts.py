@@ -14,7 +14,7 @@ from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 
 Pairs = Collection[tuple[str, str]]
-"""Senders, each with a receiver."""
+"""Pairs of a sending and a receiving service."""
 
 _NUMBERS = itertools.count()
 

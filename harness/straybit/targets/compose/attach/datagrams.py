@@ -28,7 +28,10 @@ NO_CONNECTION = -1
 
 
 class DatagramTaps:
-    """Samples datagrams from now on; see `SidecarFollower`. Methods raise ProxyError."""
+    """A sampler of the datagrams between services, which also diverts them for toxics.
+
+    This is a `SidecarFollower`. Methods raise ProxyError.
+    """
 
     def __init__(self, sidecars: Sidecars) -> None:
         self.failure = ""
@@ -45,7 +48,7 @@ class DatagramTaps:
         self._started_at = time.monotonic()
 
     def seen(self) -> list[SeenDatagrams]:
-        """Return what the samples have shown so far."""
+        """Return the kinds of datagrams that the samples have shown so far."""
         return msgspec.convert(self._hub.ask("", "seen_datagrams"), list[SeenDatagrams])
 
     def recent_messages(self) -> list[CapturedMessage]:
@@ -108,7 +111,7 @@ class DatagramTaps:
                     self._divert(sidecar)
 
     def refresh(self) -> None:
-        """See SidecarFollower."""
+        """Tap each new sidecar, and update the diversions after a change of addresses."""
         try:
             self._sidecars.learn_link_local()
             self._hub.ask("", "name_senders", self._sidecars.book.owners, TEST)
@@ -121,7 +124,7 @@ class DatagramTaps:
             self.failure = str(error)
 
     def release(self, sidecar: Sidecar) -> None:
-        """See SidecarFollower."""
+        """Forget a sidecar whose container has exited."""
         self._senders.pop(sidecar.name, None)
 
     def _tap(self, sidecar: Sidecar) -> None:

@@ -20,7 +20,7 @@ from straybit_faults.toxics.transports import with_default_aim
 
 
 class KnownLinks(Protocol):
-    """What the server asks of `ComposeLinks`."""
+    """The part of `ComposeLinks` that `DivertingServer` uses."""
 
     def link_set(self, link: str) -> LinkSet | None:
         """Return the links that a name stands for; None for a real link or an unknown name."""
@@ -30,7 +30,9 @@ class KnownLinks(Protocol):
 
 
 class DivertingServer(ProxyServer):
-    """When a call returns, the datagrams that the toxics need are being diverted, and no others.
+    """A proxy server that diverts exactly the datagrams that its toxics need.
+
+    The diversions are up to date whenever a call returns.
 
     A toxic may be added to a name such as `peers:peers`. All its copies are listed under its name.
     """
@@ -42,7 +44,10 @@ class DivertingServer(ProxyServer):
         self._taps = taps
         self._links = links
         self._sets: dict[str, LinkSet] = {}
-        """The names that have got a toxic as a set. A real link of that name may appear later."""
+        """The sets of links that have got a toxic, by name.
+
+        A real link of that name may appear later.
+        """
 
     @override
     def add_toxic(
@@ -52,7 +57,10 @@ class DivertingServer(ProxyServer):
         attributes: Mapping[str, Any],
         **options: Any,
     ) -> ToxicInfo:
-        """See ProxyServer. The wire may be left out, and so may the aim of a toxic for UDP."""
+        """Add a toxic to a link, or to each link of a set.
+
+        The wire may be left out, and so may the aim of a toxic for UDP.
+        """
         links = self._sets.get(proxy) or self._links.link_set(proxy)
         stream = options.setdefault("stream", "upstream")
         aimed = with_default_aim(kind, attributes)
@@ -86,7 +94,7 @@ class DivertingServer(ProxyServer):
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
-        """See ProxyServer. Each receipt of a set names its real link."""
+        """Return the receipts of a link or a set of links. Each names its real link."""
         links = self._sets.get(proxy or "")
         receipts = []
         for receipt in super().receipts(None if links else proxy, since=since):

@@ -36,7 +36,7 @@ Notice = Attached | IncomingRoute | Lost
 
 
 class HubContainer:
-    """Starts the hub in a container of this `run`, without waiting for it.
+    """The container of the hub, which is started without waiting for it.
 
     The hub exits when this object is closed, or when this process dies.
     """

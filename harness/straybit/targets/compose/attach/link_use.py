@@ -11,7 +11,7 @@ from straybit_faults.wire import Direction
 
 
 class LinkUse:
-    """Reads the recorded traffic of a proxy server, without taking it from other readers."""
+    """A check of which links still carry requests, from the traffic that a proxy recorded."""
 
     def __init__(self, server: ProxyServer) -> None:
         self._server = server

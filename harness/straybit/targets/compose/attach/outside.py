@@ -28,7 +28,7 @@ class OutsideServers:
         self._called: set[ComposeLink] = set()
 
     def record(self, sidecar: Sidecar, destinations: Mapping[str, int]) -> None:
-        """Add the addresses that one container has called, each with a port."""
+        """Record the addresses that one container has called, each with a port."""
         new = {
             ComposeLink(sidecar.service, address, port) for address, port in destinations.items()
         }
@@ -42,7 +42,7 @@ class OutsideServers:
         return sorted(link for link in self._called if link.callee not in sidecars.addresses)
 
     def check(self, sidecars: Sidecars) -> None:
-        """Raise EngineError if one of these links is not allowed."""
+        """Raise EngineError if a service has called an outside server that is not allowed."""
         refused = [link for link in self.links(sidecars) if not self._allows(link.callee)]
         if not refused:
             return

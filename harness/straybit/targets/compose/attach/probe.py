@@ -43,7 +43,7 @@ sys.exit(0 if reply else "it was closed without a reply")
 
 
 def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
-    """Return the doctor's finding on users' own applications."""
+    """Return the doctor's finding on whether straybit can attach to a user's application."""
     finding = partial(Finding, "compose", ATTACH_CHECK)
     try:
         limits = _try_attaching(engine, say)

@@ -32,12 +32,12 @@ from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.network.traffic import TEST, ComposeTraffic
 
 MIN_TRIES = 2
-"""A test fails this often before it is blamed, or before services are restarted."""
+"""How often the test must fail before it is blamed, or before services are restarted."""
 MAX_FAILING_S = 20.0
-"""Once failed runs have taken this long, no more than `MIN_TRIES` of them are excused."""
+"""The time of failed runs after which no more than `MIN_TRIES` of them are excused."""
 STEADY_RUNS = 3
 MAX_STEADY_RUNS = 10
-"""The range of the number of runs in a row that must pass while pools may have dead connections."""
+"""The most runs in a row that must pass while pools may have dead connections."""
 
 STARTING_S = 10.0
 """How long an application that straybit has started may need until its test passes."""
@@ -48,17 +48,22 @@ WATCH_S = 2.0
 """How long the guardian waits for services to exit if no test can show that they work."""
 
 SPARE_S = 15.0
-"""A run of the test hangs if it takes this much longer than usual, with a margin."""
+"""How much longer than usual, beyond a margin, a run of the test may take before it hangs."""
 
 RunTest = Callable[[float], str]
-"""Runs the test once within this many seconds. Returns why it failed, or an empty string."""
+"""A function that runs the test once within a time limit, and returns its failure or "".
+
+Returns why it failed, or an empty string.
+"""
 
 SERVICES_UNDO = "services"
 """The key of the guardian's action for the services."""
 
 
 class Reconnection:
-    """Call `begin` after attaching, and `end` to detach. Methods raise BackendError and ProxyError.
+    """The steps that get an application's test to pass after its connections were closed.
+
+    Call `begin` after attaching, and `end` to detach. Methods raise BackendError and ProxyError.
 
     If `was_running` is false, straybit has started the application and will stop it.
     """
@@ -207,7 +212,7 @@ class Reconnection:
     def _repeat_test(
         self, count_doubtful: Callable[[], int], remove_cause: Callable[[], bool]
     ) -> str:
-        """Return an empty string once the test passes steadily, or else its last failure."""
+        """Repeat the test until it passes steadily. Return its last failure, or "" on success."""
         passes = failures = 0
         failing_s = 0.0
         while passes < self._steady_runs(count_doubtful()):
@@ -233,7 +238,10 @@ class Reconnection:
         return ""
 
     def _are_servers_listening(self) -> bool:
-        """Return False while a restarted service is not ready. It may have no health check."""
+        """Return whether each service that listened at first listens again.
+
+        A restarted service may have no health check.
+        """
         if self._attachment.is_closed:
             return True
         sidecars = self._attachment.sidecars

@@ -33,7 +33,7 @@ from straybit_faults.client import ProxyError
 
 ATTACH_TIMEOUT_S = 30.0
 MAX_STARTS_AT_ONCE = 8
-"""The Docker SDK keeps ten connections to the engine."""
+"""How many sidecars start at a time. The Docker SDK keeps ten connections to the engine."""
 
 
 @dataclass(kw_only=True)
@@ -57,7 +57,10 @@ class Sidecar:
 
 
 class SidecarFollower(Protocol):
-    """Keeps rules in the sidecars. Its methods are called while `Sidecars.lock` is held."""
+    """An object that keeps rules in the sidecars, and is told when these change.
+
+    Its methods are called while `Sidecars.lock` is held.
+    """
 
     def refresh(self) -> None:
         """Handle a new sidecar, or a changed address."""
@@ -98,7 +101,7 @@ class Sidecars:
         self._labels = hub.labels
         self._hub_name = hub.name
         self.lock = threading.RLock()
-        """While it is held, no other thread adds or removes a sidecar."""
+        """A lock that keeps other threads from adding or removing a sidecar."""
         self.followers: list[SidecarFollower] = []
         self.book = AddressBook()
         self._sidecars: dict[str, Sidecar] = {}

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from straybit.engine.capture.messages import CapturedMessage
 
 MAX_REDELIVERY_S = 120.0
-"""A job that takes longer to come again is not awaited."""
+"""The longest redelivery time of a job that straybit waits for."""
 
 
 def time_until_redelivery(messages: Iterable[CapturedMessage], *, failed_ago_s: float) -> float:

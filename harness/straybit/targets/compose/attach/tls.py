@@ -88,9 +88,10 @@ class TlsEnding:
         return frozenset(link for link, status in statuses if status.ended and not status.refusal)
 
     def adjust(self) -> bool:
-        """Act on the traffic so far. Return whether a link has changed, which outdates a baseline.
+        """Decide for each link whether to end its TLS, from the traffic so far.
 
-        Each link changes at most twice.
+        Return whether a link has changed, which outdates a baseline. Each link changes at most
+        twice.
         """
         if self._mode is not TlsMode.ALL and not self._named:
             return False

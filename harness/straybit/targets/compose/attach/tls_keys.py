@@ -18,7 +18,10 @@ _NOT_A_FILE = 0x8F28_0000  # ModeType of Go's io/fs, which the engine reports
 
 
 def read_pem(services: ComposeServices, service: str, settings: TlsSettings) -> bytes:
-    """Return the content of both files, or no bytes if none are named. Raises TargetError."""
+    """Return a service's certificate and key as PEM, or no bytes if none are named.
+
+    Raises TargetError.
+    """
     if not (settings.certificate or settings.key):
         return b""
     paths = (settings.certificate, settings.key)
@@ -33,7 +36,10 @@ def read_pem(services: ComposeServices, service: str, settings: TlsSettings) -> 
 
 
 def _read_file(services: ComposeServices, service: str, path: str) -> bytes:
-    """Return a file. The engine can copy from an image without programs, but not from a tmpfs."""
+    """Return the content of a file in a service's container.
+
+    The engine can copy from an image without programs, but not from a tmpfs.
+    """
     container = services.inspect(service).id
     with suppress(EngineError):
         return services.application.engine.ask(lambda api: _copy(api, container, path), path)

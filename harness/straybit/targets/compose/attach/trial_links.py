@@ -28,7 +28,10 @@ MAX_MESSAGES_KEPT = 100
 
 
 class ComposeLinks(AttachedLinks):
-    """See `Links` and `AttachedLinks`. Call `learn` after the baseline. Methods raise ProxyError.
+    """The links of a compose application, with what their traffic has shown.
+
+    This implements `Links` and `AttachedLinks`. Call `learn` after the baseline. Methods raise
+    ProxyError.
 
     Toxics must be added through `self.server`, so that they reach datagrams.
     The fallback has no datagrams, no groups, and no links that the compose file does not show.
@@ -87,9 +90,9 @@ class ComposeLinks(AttachedLinks):
         return [link for link in self.survey().connections if TEST not in link_nodes(link)]
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
-        """See Links. With `caller`, the result has its links to all services.
+        """Return the wire of each link that was used, or that the compose file suggests.
 
-        Otherwise it has the links that were used, and those that the compose file suggests.
+        With `caller`, return instead that caller's links to all services.
         """
         survey = self.survey()
         if caller is None:
@@ -134,7 +137,7 @@ class ComposeLinks(AttachedLinks):
         return list(chain(*self._baseline_messages.values(), in_datagrams))
 
     def owners(self) -> Sequence[str]:
-        """See Links. The result is empty, because messages can be about any service."""
+        """Return no owners, because messages can be about any service."""
         return ()
 
     def survey(self) -> LinkSurvey:

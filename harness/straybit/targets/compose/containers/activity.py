@@ -12,11 +12,11 @@ MAX_IDLE_SAMPLES = 1
 SAMPLE_INTERVAL_S = 0.2
 
 _WORKING_STATES = ("R", "D")
-"""A thread runs or waits for a processor, or it waits for a disk."""
+"""The states of a thread that is running, or waits for a processor or a disk."""
 
 
 def is_working(engine: Engine, id: str, pid: int) -> bool:
-    """Return whether the process `pid` or its descendants hardly rest; False if that is unknown.
+    """Return whether a process or its descendants are almost always busy; False if unknown.
 
     Unlike processor time, that also shows work for which a busy machine has no time.
     """
@@ -34,7 +34,10 @@ def is_working(engine: Engine, id: str, pid: int) -> bool:
 
 
 def has_working_thread(rows: Sequence[Sequence[str]], pid: str) -> bool:
-    """Read rows of a pid, a parent and a state. A `healthcheck` is no descendant of `pid`."""
+    """Return whether a process or a descendant is working, by the rows of `ps`.
+
+    Each row has a pid, a parent and a state. A `healthcheck` is not a descendant of `pid`.
+    """
     family = {pid}
     while children := {child for child, parent, _ in rows if parent in family} - family:
         family |= children

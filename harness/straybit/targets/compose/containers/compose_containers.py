@@ -78,7 +78,7 @@ class ComposeContainers(Containers):
         self.left_down: set[str] = set()
         """The containers that a reboot has not started, for lack of a `restart` policy."""
         self.first_processes: dict[str, FirstProcess | None] = {}
-        """That of each container, just before its last stop."""
+        """The first process of each container, just before its last stop."""
         self.limits = LimitWatch(application.engine, self, self.details)
         self.unread_logs = UnreadLogs(self)
         self._say = say
@@ -144,7 +144,7 @@ class ComposeContainers(Containers):
             raise
 
     def describe_status(self, name: str, status: str) -> str:
-        """Return the words after the name of a container that does not run."""
+        """Return a phrase such as `is exited` for a container that is not running."""
         if name in self.left_down and status == "exited":
             return "has no `restart` policy, and stays down"
         return f"is {status}"
@@ -252,7 +252,7 @@ class ComposeContainers(Containers):
 
     @override
     def cause(self, name: str, status: int) -> str:
-        """See ExitTracker.
+        """Return the outside cause of a container's exit, if it was not its own failure.
 
         A failing service may exit with status 0, so any exit counts as a failure
         unless the Docker engine reported that the container was sent a signal.
@@ -272,7 +272,7 @@ class ComposeContainers(Containers):
             self.lose(name, "its new container bypasses the proxies; see `straybit doctor`")
 
     def _finish_replacement(self, name: str) -> None:
-        """Learn what only a container that has started can tell."""
+        """Update the engine's name and the stop rules for a new container that has started."""
         with suppress(EngineError):  # it may be gone already
             self._engine_names[name] = self.inspect(name).name
             self._update_stop_rules()
@@ -336,7 +336,7 @@ class ComposeContainers(Containers):
             )
 
     def with_guests(self, names: Collection[str]) -> list[str]:
-        """Add the containers in the namespaces of these, except for finished jobs."""
+        """Return these containers and those that share their namespaces, except finished jobs."""
         group = self._stop_rules.with_guests(names) if names else []
         return [name for name in group if name in names or name in self.names]
 
@@ -365,7 +365,7 @@ class ComposeContainers(Containers):
             self._keepers[name].update()
 
     def note_first_process(self, name: str) -> None:
-        """Look at a container that is about to be stopped."""
+        """Record the first process of a container that is about to be stopped."""
         self.first_processes[name] = find_first_process(self._engine, self.id_of(name))
 
     def start(self, name: str, *, wait: bool = False) -> None:
@@ -392,7 +392,7 @@ class ComposeContainers(Containers):
 
     @override
     def pause(self, *names: str) -> None:
-        """See Containers.pause."""
+        """Pause containers, and remember their ids for `unpause`."""
         super().pause(*names)
         for name in names:
             self._paused_ids[name] = self.id_of(name)

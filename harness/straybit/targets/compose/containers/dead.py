@@ -8,13 +8,18 @@ from straybit.backends.clock import LIVE
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 
 RESTART_GAP_S = 0.5
-"""Podman shows a container as exited for a moment before its restart policy applies."""
+"""How long a container must have been down to count as dead.
+
+Podman shows one as exited for a moment before its restart policy applies.
+"""
 
 _ENGINE_SOCKETS = ("docker.sock", "podman.sock")
 
 
 def find_dead(containers: ComposeContainers, since: float = -math.inf) -> list[str]:
-    """Return those that have exited after `since`. Raises BackendError.
+    """Return the containers that have crashed after `since`, and that nothing restarts.
+
+    Raises BackendError.
 
     The engine says `restarting` for as long as a restart policy has attempts left.
     """
@@ -31,6 +36,6 @@ def find_dead(containers: ComposeContainers, since: float = -math.inf) -> list[s
 
 
 def _has_supervisor(containers: ComposeContainers) -> bool:
-    """A service that can talk to the engine may start the others."""
+    """Return whether a service can talk to the engine, and so may start the others."""
     mounts = (mount for name in containers.names for mount in containers.details[name].mounts)
     return any(mount.source.endswith(_ENGINE_SOCKETS) for mount in mounts)

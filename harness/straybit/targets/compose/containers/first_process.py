@@ -11,12 +11,18 @@ from straybit.stores.roles import without_emulator
 
 _SHELLS = frozenset({"sh", "ash", "bash", "dash", "ksh", "zsh"})
 _INIT = "docker-init"
-"""What `init: true` adds. It passes the signal on to its child, and to no other process."""
+"""The program that `init: true` adds.
+
+It passes the signal on to its child, and to no other process.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class FirstProcess:
-    """Its `program`, and those of its `children`. `caught` is a mask of signals."""
+    """A container's first process: its `program`, and those of its `children`.
+
+    `caught` is a mask of the signals that it handles.
+    """
 
     program: str
     children: Sequence[str] = ()
@@ -25,17 +31,23 @@ class FirstProcess:
 
     @property
     def server_of_shell(self) -> str:
-        """If it is a shell, the child that it waits for. A loop that only sleeps has none."""
+        """The child that the process waits for, if it is a shell.
+
+        A loop that only sleeps has none.
+        """
         servers = (child for child in self.children if child != "sleep")
         return next(servers, "") if self.program in _SHELLS else ""
 
     def handles(self, signal_number: int) -> bool:
-        """Return whether it has a handler. Without one, Linux sends no signal to PID 1."""
+        """Return whether the process has a handler for a signal.
+
+        Without one, Linux sends no signal to PID 1.
+        """
         return bool(self.caught >> (signal_number - 1) & 1)
 
 
 def find_first_process(engine: Engine, id: str) -> FirstProcess | None:
-    """Return None if the engine cannot tell, or the container does not run."""
+    """Return a container's first process; None if it does not run, or the engine cannot tell."""
     try:
         pid = engine.inspect(id, "it is gone").state.pid
         table = engine.ask(lambda api: api.top(id, "-o pid,ppid,caught,args"), "it has no `ps`")
@@ -45,7 +57,10 @@ def find_first_process(engine: Engine, id: str) -> FirstProcess | None:
 
 
 def parse_processes(rows: Sequence[Sequence[str]], pid: str) -> FirstProcess:
-    """Read rows of a pid, a parent, a mask and a command. Raises ValueError and LookupError."""
+    """Return the first process from rows of `ps`: a pid, a parent, a mask and a command.
+
+    Raises ValueError and LookupError.
+    """
     programs = {row[0]: _program_of(row[-1]) for row in rows}
     masks = {row[0]: int(row[2], 16) for row in rows}
     is_behind_init = programs[pid] == _INIT
@@ -60,5 +75,5 @@ def parse_processes(rows: Sequence[Sequence[str]], pid: str) -> FirstProcess:
 
 
 def _program_of(command: str) -> str:
-    """The arguments may have a password."""
+    """Return the name of a command's program, without arguments, which may have a password."""
     return PurePosixPath(without_emulator(command).split()[0]).name.rstrip(":")

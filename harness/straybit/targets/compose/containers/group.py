@@ -116,7 +116,10 @@ class ContainerGroup(ABC):
         LIVE.wait_until(lambda: not self._with_status("starting"), READY_S, every_s=0.1)
 
     def await_health(self) -> None:
-        """Like `await_health_checks`. Raises EngineError unless all services are healthy then."""
+        """Wait until no service is starting, and raise EngineError unless all are healthy.
+
+        Raises EngineError unless all services are healthy then.
+        """
         self.await_health_checks()
         if unhealthy := self._with_status("starting", "unhealthy", "Paused"):
             raise StartError("\n".join(self.explain_failures(unhealthy[0].id)))
@@ -165,7 +168,10 @@ class ContainerGroup(ABC):
 
 
 def _keeps_exiting(details: ContainerDetails) -> bool:
-    """Between two exits, the engine reports the status 0."""
+    """Return whether a container was restarted by its policy, and is not healthy yet.
+
+    Between two exits, the engine reports the status 0.
+    """
     state = details.state
     is_up = state.running and not state.restarting
     return is_up and details.restart_count > 0 and state.health.status != "healthy"

@@ -19,13 +19,13 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 
 MAX_COMMANDS_AT_ONCE = 8
-"""The Docker SDK keeps ten connections to the engine."""
+"""How many commands run at a time. The Docker SDK keeps ten connections to the engine."""
 HEALTH_TIMEOUT_S = 10.0
 """The time limit of `healthy`, and of a `healthcheck` without a `timeout`."""
 
 
 class ContainerHealth:
-    """Runs each container's `healthy` command, or else asks its driver, or its `healthcheck`.
+    """A check of each container's health, by `healthy`, its driver or its `healthcheck`.
 
     For a container with a driver, `driver_probe` returns the function that says what is wrong.
     """
@@ -41,13 +41,19 @@ class ContainerHealth:
 
     @property
     def _names(self) -> list[str]:
-        """A node that is meant to be healthy counts even if it has exited before the first test."""
+        """The containers whose health is checked.
+
+        A node that is meant to be healthy counts even if it has exited before the first test.
+        """
         services = self._services
         names = dict.fromkeys([*self._first_names, *services.names, *services.description.healthy])
         return [name for name in names if self._counts(name)]
 
     def _counts(self, name: str) -> bool:
-        """The `callers` and the visitor have probes of their own, after those of the stores."""
+        """Return whether a container's health is checked here.
+
+        The `callers` and the visitor have probes of their own, after those of the stores.
+        """
         services = self._services
         is_dependent = service_of(name) in services.description.callers or services.is_visitor(name)
         return not (is_dependent or name in services.leaving)
@@ -76,7 +82,7 @@ class ContainerHealth:
         return bool(self._driver_of(name) or self._command_of(name))
 
     def has_healthcheck(self, name: str) -> bool:
-        """Return whether its command is its `healthcheck`, and none from the description."""
+        """Return whether a container is checked by its `healthcheck`, and not by `healthy`."""
         command = self._command_of(name)
         return command is not None and command.key == "healthcheck"
 
@@ -98,13 +104,13 @@ class ContainerHealth:
         return Problem(ProblemKind.UNHEALTHY, f"{name} is unhealthy: {reason}", name, output=output)
 
     def own_failure_of(self, name: str) -> Problem | None:
-        """Like `failure_of`, for its `healthcheck`, even if something else takes its place."""
+        """Return how a container's own `healthcheck` fails, even if another check replaces it."""
         if reason := self._try(name, self._healthcheck_of(name)):
             return Problem(ProblemKind.UNHEALTHY, f"{name} is unhealthy: {reason}", name)
         return None
 
     def describe_failure(self, name: str) -> str:
-        """Return the sentence of `failure_of`, or an empty string."""
+        """Return a sentence on how a container's check fails, or an empty string."""
         return str(self.failure_of(name) or "")
 
     def _try(self, name: str, command: UserCommand | None) -> str:

@@ -21,7 +21,10 @@ POLL_S = 0.1
 
 @dataclass(frozen=True, kw_only=True)
 class HealthcheckRunner:
-    """`run` runs a container's `healthcheck` once, and returns why it has failed, if it has."""
+    """A runner of one container's `healthcheck`.
+
+    `run` runs it once, and returns why it has failed, if it has.
+    """
 
     run: Callable[[], str]
     is_running: Callable[[], bool]
@@ -49,7 +52,7 @@ class HealthcheckRunner:
 
 
 class Heartbeats:
-    """Learns at the first pass of each service's check, before any fault, whether it needs them."""
+    """A record of which services' checks need a heartbeat, learned at each first pass."""
 
     def __init__(self) -> None:
         self._has_run: set[str] = set()

@@ -15,7 +15,10 @@ from straybit.backends.containers.engine import Engine, EngineError
 
 MAX_FILES = 200
 MAX_LISTINGS_AT_ONCE = 4
-"""To list a layer, the engine walks through all files of its image."""
+"""How many layers are listed at a time.
+
+To list a layer, the engine walks through all files of its image.
+"""
 _ADDED = 1
 _DELETED = 2
 
@@ -34,7 +37,10 @@ class Layer:
 
 
 def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> Layer:
-    """`skip` has the mount points. An empty folder counts as a file. Raises EngineError."""
+    """Return the changes in a container's own layer. Raises EngineError.
+
+    `skip` has the mount points. An empty folder counts as a file.
+    """
     changes = engine.ask(lambda api: api.diff(container_id), "its files cannot be listed") or ()
     paths = {change["Path"] for change in changes if change["Kind"] != _DELETED}
     folders = {str(PurePosixPath(path).parent) for path in paths}
@@ -47,7 +53,7 @@ def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> L
 def find_in_layer(
     engine: Engine, container_id: str, pattern: str, *, skip: Collection[str], ignored: str = ""
 ) -> str:
-    """Return a file whose name or bytes match a pattern, or "".
+    """Return a file in a container's layer whose name or bytes match a pattern, or "".
 
     `skip` has the mount points. Any folder called `ignored` is skipped, too.
     """
@@ -63,6 +69,9 @@ def find_in_layer(
 
 
 def _contains(container_id: str, path: str, pattern: str, api: APIClient) -> bool:
-    """The whole archive is read, because the engine locks the container until then."""
+    """Return whether a file in a container contains a match of a pattern.
+
+    The whole archive is read, because the engine locks the container until then.
+    """
     chunks, _ = api.get_archive(container_id, path)
     return sum(bool(re.search(pattern.encode(), chunk)) for chunk in chunks) > 0

@@ -29,7 +29,7 @@ from straybit.chaos.workload.connections.limits import Limit
 
 READ_TIMEOUT_S = 1.0
 PROCESSES_PER_COMMAND = 6
-"""The least that a command needs, together with a new `ContainerShell`."""
+"""The least number of processes that a command needs, with a new `ContainerShell`."""
 
 _PRINT_COUNTERS = r"""
 exec 2>/dev/null
@@ -74,7 +74,7 @@ class _ForkCounter:
         return has_grown
 
     def _ask(self) -> list[bytes]:
-        """Return the answers to a new request, and to those that have timed out."""
+        """Request the counters, and return that answer and any earlier ones that came late."""
         run = CommandRun(READ_TIMEOUT_S)
         run.output = self._output
         self._stream.write(b"\n")

@@ -14,7 +14,10 @@ class AccessGuard(Protocol):
     """Keeps the user's code from the original."""
 
     def active(self) -> AbstractContextManager[None]:
-        """Guard all threads during the block. Blocks may overlap. Raises EngineError."""
+        """Guard all threads against reaching the original during the block.
+
+        Blocks may overlap. Raises EngineError.
+        """
 
     def describe_ways(self) -> str:
         """Return advice if a program of the latest block was kept from some ports."""

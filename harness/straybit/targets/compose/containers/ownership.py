@@ -87,7 +87,10 @@ def start(
     new_services = frozenset(application.model["services"]) - old_services
 
     def plan_cleanup() -> None:
-        """Record the anonymous volumes so far, since a new container may leave one behind."""
+        """Update the plan of the cleanup with the anonymous volumes so far.
+
+        A new container may leave one behind.
+        """
         nonlocal volumes
         volumes = msgspec.structs.replace(volumes, names=volumes.find(engine))
         only = new_services if old_services else None

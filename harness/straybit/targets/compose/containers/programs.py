@@ -59,7 +59,10 @@ def await_first_start(application: ContainerGroup, say: Callable[[str], None]) -
 
 
 def describe_restarted_stores(application: ContainerGroup) -> Iterator[str]:
-    """After a crash, an image finds its data folder in use, and skips the rest of its set-up."""
+    """Yield a line for each store whose container was restarted during its first start.
+
+    After a crash, an image finds its data folder in use, and skips the rest of its set-up.
+    """
     for name, summary in application.by_name().items():
         details = application.inspect(summary.id)
         if details and details.restart_count and guess_store(details):
@@ -70,7 +73,10 @@ def describe_restarted_stores(application: ContainerGroup) -> Iterator[str]:
 
 
 class _FirstStart:
-    """All times are on the engine's clock."""
+    """A check of which stores are still setting themselves up at their first start.
+
+    All times are on the engine's clock.
+    """
 
     def __init__(self, application: ContainerGroup) -> None:
         self._application = application

@@ -36,7 +36,7 @@ class ApplicationProxies(Protocol):
         """
 
     def bypassing_callers(self) -> Collection[str]:
-        """Return the services that still have such a connection."""
+        """Return the services that still have a connection which bypasses the proxies."""
 
     def gaps(self) -> Collection[str]:
         """Return the services that may have had unseen traffic since `close_gaps`."""

@@ -23,7 +23,10 @@ EVENT_POLL_S = 0.01
 
 
 class ReplacementWatch:
-    """Knows which container has last run under each name. `names` returns those under test."""
+    """A tracker of which container has last run under each name.
+
+    `names` returns those under test.
+    """
 
     def __init__(
         self,
@@ -87,7 +90,7 @@ class ReplacementWatch:
         self._started_ids[name] = self._containers.id_of(name)
 
     def note_switch(self, name: str, id: str) -> None:
-        """Record that straybit itself has moved a name, and kept the container that had it."""
+        """Record that straybit itself has moved a name to another container."""
         self._extra_ids.add(self._started_ids.get(name, id))
         self._started_ids[name] = id
 

@@ -12,13 +12,16 @@ from straybit.targets.compose.containers.proxies import ApplicationProxies
 from straybit.waiting import waiting_for
 
 CALM_S = 10.2
-"""Docker doubles its delay, from 0.1 s, whenever a container exits within 10 s of its start."""
+"""How long a container must run before Docker forgets its earlier exits.
+
+Docker doubles its delay, from 0.1 s, whenever a container exits within 10 s of its start.
+"""
 MAX_QUICK_RESTARTS = 2
-"""After this many, that delay is still below half a second."""
+"""The number of restarts after which Docker's delay is still below half a second."""
 
 
 class Restarts:
-    """Containers that share the namespaces of a restarted one are restarted, too.
+    """Restarts of containers, together with those that share their namespaces.
 
     `say` announces restarts that the user has not asked for. Methods raise BackendError.
     """
@@ -39,7 +42,7 @@ class Restarts:
         self.close_gaps()
 
     def restart_services(self, services: Collection[str], reason: str) -> None:
-        """Restart those of the services that may be restarted, and say so first."""
+        """Restart the given services that may be restarted, and tell the user first."""
         self._restart_permitted(services, reason)
         self.close_gaps()
 
@@ -81,7 +84,10 @@ class Restarts:
                 restarted += group
 
     def stop_and_start(self, names: Collection[str], *, within_s: float = READY_S) -> None:
-        """Like `restart`, but leave the proxies to the caller."""
+        """Stop containers, start them again, and wait until they are healthy.
+
+        Unlike `restart`, this leaves the proxies to the caller.
+        """
         containers = self._containers
         names = containers.with_guests(names)
         to_stop = [name for name in names if containers.ended(name) is None]

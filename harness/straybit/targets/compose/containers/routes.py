@@ -29,9 +29,12 @@ from straybit.target import Address
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 
 DETAILS_LIFETIME_S = 1.0
-"""The engine reports a start at once, but a container can also move to another network."""
+"""How long a container's details are cached.
+
+The engine reports a start at once, but a container can also move to another network.
+"""
 _GATE = "the gate"
-"""The name of its tunnel, which no container can have."""
+"""The name of the tunnel to the gate, which no container can have."""
 
 
 class NodeRoutes:
@@ -54,7 +57,10 @@ class NodeRoutes:
         self._gate = gate
 
     def current(self, name: str, port: int, *, from_inside: bool = False) -> Address:
-        """Return an address that holds until the container exits. Raises ConnectionError."""
+        """Return an address that leads to a container's port until that container exits.
+
+        Raises ConnectionError.
+        """
         try:
             details = self._running(name)
             if from_inside:
@@ -64,7 +70,10 @@ class NodeRoutes:
         return self.to_container(details, port, name=name)
 
     def to_container(self, details: ContainerDetails, port: int, *, name: str = "it") -> Address:
-        """Return such an address for any running container. Raises ConnectionError."""
+        """Return an address that leads to a port of any running container.
+
+        Raises ConnectionError.
+        """
         try:
             address = self._address_of(name, details)
             if gate := self._gate:
@@ -76,7 +85,7 @@ class NodeRoutes:
             raise ConnectionError(str(error)) from None
 
     def lasting(self, name: str, port: int, *, from_inside: bool = False) -> Address:
-        """Return an address on this machine's loopback that holds until `close`."""
+        """Return a loopback address that leads to a container's port until `close`."""
         place = name, port, from_inside
         with self._locks[f"{name}:{port}"]:
             if place not in self._lasting:
@@ -94,7 +103,7 @@ class NodeRoutes:
         return name in self._with_clients
 
     def hosts_of(self, name: str) -> set[str]:
-        """Return the names and addresses by which other containers may know one."""
+        """Return the names and addresses by which other containers may know a container."""
         hosts = {service_of(name)}
         try:
             details = self._running(name)
@@ -145,7 +154,10 @@ class NodeRoutes:
         raise ConnectionError(f"{name} has no IPv4 address")
 
     def _tunnel(self, name: str, container_id: str, started_at: str) -> PortTunnel:
-        """Without a name, it leads to the engine's host. Each start has a new network."""
+        """Return the tunnel into a container's network, or without a name to the engine's host.
+
+        Each start of a container has a new network, and so gets a new tunnel.
+        """
         with self._locks[name]:
             made_for, tunnel = self._tunnels.get(name, ("", None))
             if tunnel is not None and made_for == started_at and not tunnel.failure:

@@ -30,7 +30,7 @@ INSPECT_INTERVAL_S = 0.5
 MAX_OCCUPIED_SHELLS = 8
 """How many shells of one key and container are kept for their background jobs."""
 MAX_CLOSING_SHELLS = 4
-"""How many shells of one key and container may be ending their commands when another starts.
+"""How many shells of one key and container may be closing when another starts.
 
 Without a limit, commands that time out in a starved container pile up faster than they end.
 """
@@ -60,9 +60,9 @@ class UserCommand:
     text: str | Sequence[str] = field(repr=False)
     timeout_s: float = COMMAND_TIMEOUT_S
     hides_warnings: bool = False
-    """Whether to drop its standard error if it succeeds."""
+    """Whether to drop the command's standard error if it succeeds."""
     variables: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """What a script gets beyond the container's own."""
+    """The variables that a script gets in addition to the container's own."""
     shell: str = "sh"
 
     @property
@@ -124,11 +124,11 @@ class ContainerShells:
         return output
 
     def has_shell(self, name: str) -> bool:
-        """Return False once a command has shown that a container has no `sh`."""
+        """Return whether a container has `sh`, which is assumed until a command shows otherwise."""
         return self._has_shell.get(self._containers.id_of(name), True)
 
     def _close_free_shells(self, name: str) -> None:
-        """Make room in a container, which idle shells would keep full for all later tests."""
+        """Close the idle shells in a container, which would keep it full for all later tests."""
         with self._lock:
             for (container, _), pool in self._pools.copy().items():
                 while container == name and pool.free:

@@ -49,18 +49,24 @@ AGENT = "straybit.disk-agent"
 """The label of the agent's container."""
 REQUEST_TIMEOUT_S = 600.0
 MIN_BYTES_PER_S = 5 * 10**6
-"""A request that copies data gets more time, for a disk that is this slow."""
+"""The slowest speed of a disk that the time limit of a copying request allows for."""
 EXIT_TIMEOUT_S = 30.0
 
 _REPLY = msgspec.json.Decoder(DiskReply)
 
 
 class VolumeRefusedError(UnsupportedError):
-    """straybit will not, or cannot, change these files. It has changed none."""
+    """Raised if straybit will not or cannot change some files.
+
+    It has changed none. It has changed none.
+    """
 
 
 class AgentProcess:
-    """Starts an agent. `arguments` are the last ones of `docker run`."""
+    """An agent that runs in a container, and takes requests on its standard input.
+
+    `arguments` are the last ones of `docker run`.
+    """
 
     def __init__(self, arguments: Iterable[str], labels: Mapping[str, str]) -> None:
         self.name = f"straybit-disks-{secrets.token_hex(4)}"
@@ -80,7 +86,7 @@ class AgentProcess:
 
     @property
     def is_running(self) -> bool:
-        """Whether it can take requests."""
+        """Whether the agent is running, and can take requests."""
         return self._client.poll() is None
 
     def do(self, request: _Request, *, size: int = 0) -> object:
@@ -99,7 +105,7 @@ class AgentProcess:
         return reply.result
 
     def ask(self, request: _Request, result_type: type[T], *, size: int = 0) -> T:
-        """Like `do`, for a request that has a result."""
+        """Perform a request, and return its result as `result_type`."""
         return msgspec.convert(self.do(request, size=size), result_type)
 
     def _exchange(self, line: bytes, timeout_s: float) -> bytes:

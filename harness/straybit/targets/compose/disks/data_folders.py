@@ -35,7 +35,7 @@ def folder_pattern(store: KnownStore | None) -> str:
 def list_unmounted(
     services: ComposeServices, names: Iterable[str], save_points: Mapping[str, str]
 ) -> dict[str, list[DataFolder]]:
-    """Return the data folders outside all mounts, for those of the containers that have any."""
+    """Return the data folders outside all mounts, for each container that has any."""
     engine = services.application.engine
     by_container = {}
     for name in names:

@@ -106,7 +106,10 @@ def _select_data(
 
 
 def _may_hold_data(use: MountUse, *, has_driver: bool) -> bool:
-    """Another program may keep its data in a single file, or begin to write only later."""
+    """Return whether a mount may hold a node's data, judging by its use.
+
+    A program without a driver may keep its data in a single file, or begin to write only later.
+    """
     if has_driver:
         return use.is_folder and use.was_written
     return use.was_written or use.is_empty
@@ -115,7 +118,10 @@ def _may_hold_data(use: MountUse, *, has_driver: bool) -> bool:
 def _find_at_peers(
     description: Description, with_data: Collection[ForeignMount], folders: Iterable[ForeignMount]
 ) -> list[ForeignMount]:
-    """A peer may write to its own folder only after a failover."""
+    """Return the folders that peers have at the mount points where a node keeps data.
+
+    A peer may write to its own folder only after a failover.
+    """
     places = {
         (peer, one.point)
         for peers in description.replica_sets

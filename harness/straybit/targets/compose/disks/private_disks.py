@@ -29,7 +29,9 @@ _UNDO_KEY = "private disks"
 
 
 class PrivateDisks:
-    """Creates empty disks for some volumes, or refuses. Only `cover` changes those volumes.
+    """Private disks that can take the place of some volumes.
+
+    They are empty at first. Only `cover` changes those volumes.
 
     The volumes must be straybit's own. An engine without mount propagation gets covers by links,
     which rename a volume's folder. For `coming_bytes`, see `CreateDisks`.
@@ -53,7 +55,7 @@ class PrivateDisks:
         self.guardian = guardian
         self._run = run_of(project)
         self.labels = {RUN: self._run, OWNER: this_owner()}
-        """A container with these is removed with the disks."""
+        """The labels that let a container be removed together with the disks."""
         self._links: dict[str, str] = {}
         self.covers = covers
         self._has_record = False
@@ -84,7 +86,10 @@ class PrivateDisks:
             self._hold()
 
     def cover(self) -> None:
-        """Copy the volumes, and take their place. Their containers must have stopped."""
+        """Copy the volumes to the private disks, and mount those in their place.
+
+        Their containers must have stopped.
+        """
         record = msgspec.json.encode(self.covers).decode()
         self._create_volume(self._run, f"--label={COVERS}={record}")
         self._has_record = True
@@ -92,7 +97,7 @@ class PrivateDisks:
         self.agent.do(protocol.CoverVolumes(), size=capacity)
 
     def cut_power(self, request: protocol.CutPower) -> dict[str, protocol.CutResult]:
-        """Perform that request."""
+        """Cut the power of the disks, and return what each node has lost."""
         if self._links:
             ask_docker(["rm", "--force", self._run])
         results = self.agent.ask(request, dict[str, protocol.CutResult])
@@ -100,7 +105,7 @@ class PrivateDisks:
         return results
 
     def uncover(self) -> None:
-        """Undo `cover` once the containers have exited. The guardian would need a new agent."""
+        """Undo `cover`, once the containers have exited. The guardian would need a new agent."""
         if self._has_record:
             self.agent.do(protocol.UncoverVolumes())
             self.guardian.do(DockerCall(("volume", "rm", self._run)))
@@ -112,7 +117,7 @@ class PrivateDisks:
         self.guardian.do(Removal(self._run))
 
     def _hold(self) -> None:
-        """Make the engine mount what the links lead to, with a container that only waits."""
+        """Start an idle container, which makes the engine mount the disks behind the links."""
         if not self._links:
             return
         mounts = [f"--mount=src={link},dst=/{link},volume-nocopy" for link in self._links.values()]
@@ -123,7 +128,10 @@ class PrivateDisks:
         self._call(["volume", "create"], [*options, name])
 
     def _call(self, command: Sequence[str], arguments: Collection[str]) -> None:
-        """The guardian finishes a call before it cleans up, so nothing can appear too late."""
+        """Run a `docker` command with this run's labels, through the guardian.
+
+        The guardian finishes a call before it cleans up, so nothing can appear too late.
+        """
         labels = [f"--label={key}={value}" for key, value in self.labels.items()]
         self.guardian.do(DockerCall((*command, *labels, *arguments)))
 
@@ -157,7 +165,7 @@ def refuse_left_disks(engine: Engine, project: str) -> None:
 
 
 def check_private_disks(engine: Engine, say: Callable[[str], None]) -> Finding:
-    """Return the doctor's finding, from a disk for a volume of its own."""
+    """Return the doctor's finding on private disks, after creating one as a test."""
     finding = partial(Finding, "compose", "PowerLoss, FullDisk and EmptyDisk")
     name = f"straybit-doctor-{secrets.token_hex(4)}"
     labels = (f"--label={RUN}={name}", f"--label={OWNER}={this_owner()}")

@@ -47,12 +47,12 @@ class VolumeSnapshot:
 
     @property
     def name(self) -> str:
-        """The name of its volume."""
+        """The name of the snapshot's volume."""
         return _volume_name(self.project)
 
     @property
     def advice(self) -> str:
-        """The commands that deal with it after its run."""
+        """Advice on the commands that restore or discard the snapshot."""
         return (
             f"To put the volumes back, and lose what was written since, run "
             f"`straybit snapshot restore {self.project}`. To keep them as they are, run "
@@ -60,7 +60,7 @@ class VolumeSnapshot:
         )
 
     def writers(self) -> list[str]:
-        """Return the names of the started containers that can write to its volumes."""
+        """Return the started containers that can write to the snapshot's original volumes."""
         names = []
         for user in users_of(self.engine, self.contents):
             writable = {mount.name for mount in user.mounts if mount.is_writable}

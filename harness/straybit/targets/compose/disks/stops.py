@@ -36,14 +36,17 @@ def halt(containers: ComposeContainers, names: Collection[str]) -> None:
 
 
 def kill_each(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Like `halt`, but one by one, which also works for a node that cannot be frozen."""
+    """Kill containers one by one, and keep them down.
+
+    Unlike `halt`, this also works for a node that cannot be frozen.
+    """
     for name in names:
         containers.kill(name)
     _keep_down(containers, names)
 
 
 def _keep_down(containers: ComposeContainers, names: Collection[str]) -> None:
-    """A restart policy may be about to start a node that has exited."""
+    """Stop any of these containers that a restart policy has started again."""
     if restarting := [name for name in names if containers.status(name) in STARTED]:
         ask_docker(["stop", "-t", "0", *map(containers.id_of, restarting)])
         containers.stop_together(names)
@@ -51,7 +54,7 @@ def _keep_down(containers: ComposeContainers, names: Collection[str]) -> None:
 
 @contextmanager
 def paused(containers: ComposeContainers, names: Iterable[str]) -> Iterator[None]:
-    """Pause those of these containers that are running, during the block."""
+    """Pause the given containers that are running, during the block."""
     with DeferredSignals(), ExitStack() as stack:
         for name in filter(containers.running, names):
             _pause(containers, name)

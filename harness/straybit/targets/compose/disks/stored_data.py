@@ -26,13 +26,19 @@ from straybit_faults.disk.protocol import Needle
 from straybit_faults.flip import FlipIdError
 
 PIECE_BYTES = 24
-"""A store may cut long data into blocks or shards, so a search looks for pieces of this size."""
+"""The size of the pieces of data that a search in a file looks for.
+
+A store may cut long data into blocks or shards.
+"""
 PIECES = 8
 MAX_REFILLS = 6
 MAX_IDS = 200
 """How many of the first ids are searched for. A load writes thousands."""
 _FIRST_DIGIT_OF_NUMBER = -6
-"""This byte of a workload's value is always `0`. A flip makes an id that was never written."""
+"""The position of a byte in a workload's value that is always `0`.
+
+A flip of it makes an id that was never written.
+"""
 
 
 @dataclass(frozen=True)
@@ -42,7 +48,7 @@ class DataReader:
     node: str
     compare: Callable[[bytes], ReadResult]
     body: bytes | None = None
-    """The one object of the workload that it reads."""
+    """The body of the one object of the workload that this reader reads."""
 
     def read(self, rotten: bytes) -> RotRead:
         """Read the data, and say how that ended."""
@@ -57,14 +63,14 @@ class DataReader:
 
 @dataclass
 class StoredData:
-    """What to search for, the best first, and the reads that would show damage to it."""
+    """Data for bit rot to aim at: the bytes to search for, and the reads that show damage."""
 
     needles: list[Needle] = field(default_factory=list)
     readers: list[DataReader] = field(default_factory=list)
 
 
 def needles_in(data: bytes, offset: int | None) -> list[Needle]:
-    """Return the pieces that have the byte at `offset`, or else some from all over the data."""
+    """Return pieces of data to search for: around `offset`, or else from all over it."""
     last_start = max(0, len(data) - PIECE_BYTES)
     if not 0 <= (offset or 0) < len(data):
         raise FlipIdError(f"the data has {len(data)} bytes, so it has no offset {offset or 0}")
@@ -113,7 +119,10 @@ def await_write_on_shard(unique: UniqueKeys, node: str) -> None:
 
 
 def workload_data(written: Sequence[UniqueValues]) -> StoredData:
-    """Return the writes so far. Large objects come first, since small ones may be metadata."""
+    """Return the workload's writes so far, as data for bit rot to aim at.
+
+    Large objects come first, since small ones may be metadata.
+    """
     data = StoredData()
     for unique in written:
         keys = unique.keys_for_rot()
@@ -137,7 +146,10 @@ def workload_data(written: Sequence[UniqueValues]) -> StoredData:
 
 
 def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
-    """Ids resemble each other, so LZ4 shortens them. Random padding stays as it is."""
+    """Yield a piece of each value's random padding, to search for in files.
+
+    Ids resemble each other, so LZ4 shortens them. Random padding stays as it is.
+    """
     for key in keys:
         padding = text_of(key).removeprefix(value_of(key))
         if len(padding) >= PIECE_BYTES:

@@ -68,11 +68,11 @@ class ForeignMount:
     container: str
     mount: Mount
     kind: str
-    """What it is, as in `a bind mount`."""
+    """What kind of mount this is, as in `a bind mount`."""
 
     @property
     def point(self) -> str:
-        """Its path in the container."""
+        """The mount's path in the container."""
         return self.mount.destination.rstrip("/")
 
 

@@ -13,7 +13,7 @@ from straybit.targets.compose.network.traffic import link_nodes
 from straybit_faults.attach.link_set import PORT_SEPARATOR, UDP_PREFIX, LinkSet
 
 ALL_LINKS = "*:*"
-"""Everything that any node sends to another. No flip can have this link."""
+"""The name for all links between any two nodes. No flip can have this link."""
 
 
 def node_of(container: str, containers: Collection[str]) -> str:
@@ -28,7 +28,7 @@ def container_of(node: str) -> str:
 
 @dataclass(frozen=True)
 class NodeNames:
-    """`groups` has the services of each group."""
+    """The names of an application's nodes and groups. `groups` has each group's services."""
 
     nodes: Collection[str] = ()
     groups: Mapping[str, Sequence[str]] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""Flips that would have hit the traffic that was seen, as lines to paste; pure."""
+"""Suggest flips that would have hit the traffic that was seen, as lines to paste. No I/O."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def frequent_flips(
 
 
 def as_source(flip: Flip) -> str:
-    """Return the call that makes a flip which is aimed at a field, or is a toxic."""
+    """Return the source code of the call that makes a flip or a toxic."""
     call = f'BitFlip("{flip.link}"'
     options: dict[str, object] = {}
     match flip.aim:

@@ -174,7 +174,7 @@ def is_only_for_datagrams(kind: str, attributes: Mapping[str, Any]) -> bool:
 
 
 def _outline(kind: str, attributes: Mapping[str, Any]) -> Toxic:
-    """Return a toxic with only those attributes that decide on which transports it acts."""
+    """Return a toxic with only the attributes that decide whether it acts on TCP or UDP."""
     record = TOXICS.get(kind, Toxic)
     if not issubclass(record, Content):
         return record()

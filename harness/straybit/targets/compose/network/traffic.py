@@ -21,7 +21,7 @@ TEST = "test"
 """The caller name for the test command, which sends requests to the application."""
 
 QUIET_S = 0.05
-"""Services are considered idle after this long without traffic."""
+"""How long there must be no traffic before services count as idle."""
 MAX_QUIET_WAIT_S = 0.5
 """Maximum wait for services to become idle, since some never stop sending."""
 
@@ -100,7 +100,10 @@ class ComposeTraffic:
         return self._links.read(events)
 
     def _check_clock(self) -> None:
-        """Refuse to go on after a jump, which can hide log lines and exits, or cause timeouts."""
+        """Raise ProxyError if the engine's clock has jumped.
+
+        A jump can hide log lines and exits, or cause timeouts.
+        """
         clock = self.server.clock
         if jump := clock.explain_jump(self._clock_offset):
             raise ProxyError(f"{jump}, so the last run has no verdict. Try again.")

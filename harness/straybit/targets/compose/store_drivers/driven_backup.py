@@ -15,7 +15,7 @@ _NO_WAY = "straybit has no way to make this store checkpoint or compact"
 
 
 class DrivenBackup:
-    """`stores` are those with a driver. See `Drill` for the methods.
+    """The part of a backup's drill that the drivers of the `stores` perform.
 
     If they `are_optional`, nothing is missed for those that cannot checkpoint or compact.
     """
@@ -45,11 +45,11 @@ class DrivenBackup:
             yield
 
     def prepare(self) -> str:
-        """Return why the store will not behave like a large one, or an empty string."""
+        """Make the stores behave like large ones. Return why that failed, or an empty string."""
         return self._tell_each(lambda driver: BackupStressor.of(driver).prepare_backup())
 
     def churn(self) -> str:
-        """Return why the store has not checkpointed or compacted, or an empty string."""
+        """Make the stores checkpoint or compact. Return why that failed, or an empty string."""
         return self._tell_each(lambda driver: BackupStressor.of(driver).churn())
 
     def describe_archive(self) -> str:

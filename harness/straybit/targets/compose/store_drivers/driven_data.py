@@ -40,7 +40,10 @@ from straybit.targets.compose.store_drivers.starts import find_started
 
 
 class DrivenData:
-    """`survey`, `adapt` and `watch` are for the members of a `Store`."""
+    """The user's own data in a store with a driver.
+
+    `survey`, `adapt` and `watch` serve as the members of a `Store`.
+    """
 
     def __init__(
         self,
@@ -58,7 +61,10 @@ class DrivenData:
         self._connect = connect
         self._last: StoreSurvey | None = None
         self._seen: dict[str, Dataset] = {}
-        """A dataset that one test has destroyed still counts for the next."""
+        """Every dataset that a survey has seen.
+
+        One that a test has destroyed still counts for the next.
+        """
         self._memory = StoreMemory()
         self._announced: set[str] = set()
         self.gaps: list[str] | None = None
@@ -66,27 +72,27 @@ class DrivenData:
         self.is_required = False
         """Whether a restore needs the watch, whatever the description says."""
         self.new_witness: Callable[[], Witness] | None = None
-        """Makes one for each trial, if the application's requests are read."""
+        """Makes a witness for each trial, if the application's requests are read."""
 
     @property
     def has_tables(self) -> bool:
-        """Whether it is a store of SQL."""
+        """Whether the store has SQL tables."""
         return issubclass(driver_for(self._run.nodes[0].settings.kind), TableReader)
 
     @property
     def has_values(self) -> bool:
-        """Whether an update is judged by the values in its tables."""
+        """Whether an update is judged by the values in the store's tables."""
         settings = self._run.nodes[0].settings
         is_wanted = settings.check_own_data and not settings.cache
         return is_wanted and issubclass(driver_for(settings.kind), ValueReader)
 
     def add_values(self, inventory: Inventory, store: str) -> None:
-        """Add all its tables to an inventory, under the name of the `store`."""
+        """Add all the store's tables to an inventory, under the name `store`."""
         nodes = [node.name for node in self._run.nodes]
         add_store(inventory, store, nodes, self._connect, now_unix=self._services.clock.unix_now())
 
     def read_texts(self) -> Iterator[str]:
-        """Yield those in its tables, as far as the first node shows them."""
+        """Yield the texts in the store's tables, as far as the first node shows them."""
         if not self.has_tables:
             return
         datasets = (self._last or self._ask(())).datasets
@@ -98,7 +104,7 @@ class DrivenData:
                         yield from TableReader.of(connection).read_texts(dataset)
 
     def find_texts(self, marker: str) -> Iterator[FoundText]:
-        """Yield those that have a word, as far as the nodes show them in time."""
+        """Yield the stored texts that contain `marker`, as far as the nodes show them in time."""
         if not issubclass(driver_for(self._run.nodes[0].settings.kind), TextFinder):
             return
         datasets = self._ask(()).datasets
@@ -111,7 +117,7 @@ class DrivenData:
                             yield from TextFinder.of(connection).find_texts(dataset, marker)
 
     def read_all(self) -> list[Reading]:
-        """Return a sample of each dataset that it has now."""
+        """Return a sample of each dataset that the store has now."""
         return read_samples(self._ask(()), self._connect)
 
     def _announce_once(self, line: str) -> None:
@@ -124,7 +130,7 @@ class DrivenData:
         return self._ask_original()
 
     def with_original(self, survey: StoreSurvey) -> StoreSurvey:
-        """Add the datasets that the copy lacks, since the original has them only in memory."""
+        """Return a survey with the datasets that only the original has, in its memory."""
         names = {dataset.name for dataset in survey.datasets}
         if self.gaps is None:  # later, a trial may have lost them
             self.gaps = list(self._describe_gaps(survey))
@@ -150,7 +156,7 @@ class DrivenData:
             )
 
     def survey(self, away: Collection[str] = ()) -> StoreSurvey:
-        """Ask the nodes, and announce what they do not tell."""
+        """Survey the nodes, and tell the user what they do not report."""
         self._last = survey = self._ask(away)
         self._seen |= {dataset.name: dataset for dataset in survey.datasets}
         for gap in () if away else describe_gaps(survey):
@@ -158,7 +164,10 @@ class DrivenData:
         return survey
 
     def adapt(self, stopped: Collection[str]) -> None:
-        """A test keeps its topic if it can, since it may have asked for that topic's leader."""
+        """Choose the settings that are `auto` for a trial that stops these nodes.
+
+        A test keeps its topic if it can, since it may have asked for that topic's leader.
+        """
         run = self._run
         stops_all = all(node.name in stopped for node in run.nodes)
         is_settled = stops_all == run.stops_all and run.topics.current is not None
@@ -182,7 +191,7 @@ class DrivenData:
                 )
 
     def watch(self, away: Collection[str]) -> OwnDataWatch | None:
-        """Read the datasets of the last survey, if the description asks for that."""
+        """Return a watch of the user's datasets, if the description asks for one."""
         settings = self._run.nodes[0].settings
         driver = driver_for(settings.kind)
         is_wanted = (settings.check_own_data or self.is_required) and not settings.cache

@@ -30,7 +30,10 @@ class _Postponement(NamedTuple):
 
 
 class DrivenLog(ReplicationLog):
-    """See ReplicationLog. The cluster `is_temporary` if straybit removes it after the run."""
+    """The replication log of a store with a driver.
+
+    The cluster `is_temporary` if straybit removes it after the run.
+    """
 
     def __init__(
         self, store: Store, facts: FullCopyFacts, *, services: ComposeServices, is_temporary: bool
@@ -45,7 +48,7 @@ class DrivenLog(ReplicationLog):
         self._services = services
         self._is_temporary = is_temporary
         self._postponements: dict[tuple[str, int], _Postponement] = {}
-        """The latest one, by node and by the position that is to be dropped."""
+        """The latest postponement, by node and by the position that is to be dropped."""
 
     @contextmanager
     def _driver(self, node: str) -> Iterator[LogDriver]:
@@ -65,7 +68,7 @@ class DrivenLog(ReplicationLog):
             raise UnsupportedError(describe_missing_logs(OUTRUN, missing))
 
     def why_not_drafted(self) -> str:
-        """Return why a test would be slow or have no verdict, or an empty string."""
+        """Return why a test of a full copy would be slow or have no verdict, or ""."""
         facts = self._facts
         try:
             for node in self._store.nodes:
@@ -84,7 +87,10 @@ class DrivenLog(ReplicationLog):
             return driver.log_size() or int(greeting.groupdict().get("size", 0))
 
     def _window_size(self, node: str) -> int:
-        """Return what the node logged at its start. Too small a default leads to no verdict."""
+        """Return the size of a node's log window, as it logged at its start, or the default.
+
+        Too small a default leads to no verdict.
+        """
         lines = self._search(node, self._facts.window) if self._facts.window else []
         return int(lines[-1][1]["size"]) if lines else self._facts.default_window
 
@@ -111,7 +117,11 @@ class DrivenLog(ReplicationLog):
 
     @override
     def has_dropped(self, node: str, position: int) -> bool:
-        """See ReplicationLog. Lines from before a restored disk may name later positions."""
+        """Return whether a node can no longer send the log up to a position.
+
+        Only the last matching line counts: those from before a restored disk may name later
+        positions.
+        """
         with self._driver(node) as driver:
             if (end := driver.window_end()) is not None:
                 kept_until = self._find_postponement(node, position, driver).log_end
@@ -122,7 +132,10 @@ class DrivenLog(ReplicationLog):
         return bool(lines) and int(lines[-1][1]["position"] or 0) > position
 
     def _find_postponement(self, node: str, position: int, driver: LogDriver) -> _Postponement:
-        """The node has trimmed its log again once the window has passed the result's `log_end`."""
+        """Return the latest time that a node put off trimming its log.
+
+        It has trimmed the log again once the window has passed the result's `log_end`.
+        """
         latest = self._postponements.get((node, position), _Postponement())
         lines = self._search(node, self._facts.postponed) if self._facts.postponed else []
         if lines and (line := lines[-1][1].string) != latest.line:

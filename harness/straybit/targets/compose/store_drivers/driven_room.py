@@ -28,7 +28,7 @@ AskAll = Callable[[Callable[[_Driver], object]], Mapping[str, OSError]]
 
 
 class StoreInspector:
-    """Gives a `Room` its inspections.
+    """An inspector that asks a store's nodes for their limits, on behalf of a `Room`.
 
     `memory_limits` returns those of a node's container.
     `say` gets a sentence for each thing that the servers do not tell.
@@ -54,7 +54,10 @@ class StoreInspector:
         self._has_waited = False
 
     def await_answers(self) -> None:
-        """Give nodes that are starting some time. After that, an error is their last word."""
+        """Wait a while for nodes that are still starting to answer.
+
+        After that, an error is their last word.
+        """
 
         def has_seen_all() -> bool:
             self.inspect()
@@ -64,7 +67,7 @@ class StoreInspector:
         self._has_waited = True
 
     def inspect(self) -> Inspection:
-        """Ask all nodes at once."""
+        """Ask all nodes at once for their limits, and whether writing is safe."""
         limits: dict[str, list[Limit]] = {}
         objections: dict[str, str] = {}
         already_unseen = set(self._unseen)
@@ -91,7 +94,10 @@ class StoreInspector:
         return Inspection(limits, next(filter(None, reasons), ""), silent=errors.keys())
 
     def _listeners_of(self, driver: _Driver) -> list[Listener]:
-        """A server may log each denial, or take seconds for it."""
+        """Return the outside listeners that straybit's writes to a node would reach.
+
+        Don't ask again after a denied login: a server may log each one, or take seconds for it.
+        """
         if isinstance(self._unseen.get(_LISTENERS), LoginError):
             return []
         return self._collect(driver, driver.find_listeners, _LISTENERS)

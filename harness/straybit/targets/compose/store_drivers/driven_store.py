@@ -77,7 +77,7 @@ class DrivenStore:
     ) -> None:
         self.name = name
         self.is_kept = False
-        """Whether its data must stay, because a test has failed."""
+        """Whether the store's data must stay, because a test has failed."""
         self._is_temporary = is_temporary
         self._services = services
         self._facts = facts_for(settings.kind)
@@ -110,7 +110,10 @@ class DrivenStore:
         self.use(containers, settings)
 
     def use(self, containers: Sequence[str], settings: StoreSettings) -> None:
-        """Talk to these containers from now on. One that has left may still have the password."""
+        """Use these containers as the store's nodes from now on.
+
+        One that has left may still have the password.
+        """
         self.containers = containers
         self.settings = settings.for_nodes(len(self.containers))
         self._sources |= {name: self._services.login_source(name) for name in containers}
@@ -139,7 +142,7 @@ class DrivenStore:
 
     @property
     def nodes(self) -> list[StoreNode[Any]]:
-        """Its servers."""
+        """The store's nodes."""
         return self._run.nodes
 
     def node_behind(self, proxy: str, port: int) -> StoreNode[Any]:
@@ -154,7 +157,11 @@ class DrivenStore:
             raise OSError(str(error)) from None
 
     def _settings_in(self, container: str) -> StoreSettings:
-        """A replica has the users of its primary, but often not its variables."""
+        """Return the store's settings, with their variables resolved for one container.
+
+        The other nodes are searched, too: a replica has its primary's users, but often not its
+        variables.
+        """
         sources = [self._sources[container], *self._sources.values()]
         values = {}
         for key, text in self.settings.texts().items():
@@ -234,7 +241,10 @@ class DrivenStore:
         return self._room.review()
 
     def has_leader(self) -> bool:
-        """Return False if several nodes are all equal, as under Galera."""
+        """Return whether the store has a leader, which it lacks if all nodes are equal.
+
+        That is so under Galera.
+        """
         return len(self._nodes) == 1 or bool(self.errors_of(lambda one: one.require_leader()))
 
     def count_candidates(self) -> int:
@@ -245,7 +255,7 @@ class DrivenStore:
         return len(self._nodes) - len(barred)
 
     def find_cache_sign(self) -> CacheSign | None:
-        """See `CacheQuery`."""
+        """Return a sign that the store is used as a cache, if its driver finds one."""
         with suppress(OSError), self._probing(next(iter(self._nodes))) as driver:
             if isinstance(driver, CacheQuery):
                 return driver.find_cache_sign()
@@ -277,7 +287,7 @@ class DrivenStore:
         )
 
     def read_in_original(self, dataset: Dataset) -> Reading:
-        """See `Witness.read_original`. Raises EngineError."""
+        """Read a few items of a dataset in the original store. Raises EngineError."""
         return read_dataset_in_original(dataset, self.nodes, self._services)
 
     def describe_gaps(self) -> list[str]:
@@ -285,7 +295,7 @@ class DrivenStore:
         return self.data.gaps or []
 
     def new_store(self) -> Store:
-        """Return it as the workloads use it. Its nodes must work."""
+        """Return a `Store` through which the workloads use these nodes. Its nodes must work."""
         settings = self.settings
         kinds = self._driver.kinds
         if self._driver.always_has_leader or self.has_leader():
@@ -321,7 +331,7 @@ class DrivenStore:
         return DrivenLog(store, facts, services=self._services, is_temporary=self._is_temporary)
 
     def why_no_copy_test(self) -> str:
-        """Return what speaks against a drafted test of a full copy, in a store that has those."""
+        """Return why no test of a full copy should be drafted for this store, or ""."""
         if not issubclass(self._driver, LogDriver):
             return ""
         if not self.errors_of(lambda one: one.require_leader()):
@@ -341,7 +351,7 @@ class DrivenStore:
         return ""
 
     def has_capability(self, capability: type) -> bool:
-        """Return whether its driver has one of the classes in `stores/capabilities.py`."""
+        """Return whether the store's driver has a capability from `stores/capabilities.py`."""
         return issubclass(self._driver, capability)
 
     @contextmanager

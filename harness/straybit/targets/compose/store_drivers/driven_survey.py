@@ -18,7 +18,7 @@ _INCLUDE = re.compile(r"(?m)^[^#\n]*\binclude\b")
 
 
 def complete(survey: StoreSurvey, facts: KnownStore, services: ComposeServices) -> StoreSurvey:
-    """Add what no server tells: the settings in its files, and its image in place of a version."""
+    """Add what no server reports to a survey: settings from files, and images as versions."""
     nodes = {}
     for name, node in survey.nodes.items():
         container = container_of(name)
@@ -30,7 +30,10 @@ def complete(survey: StoreSurvey, facts: KnownStore, services: ComposeServices) 
 
 
 def with_files(node: NodeSurvey, facts: KnownStore, files: list[str]) -> NodeSurvey:
-    """A default only counts if every file was read, and includes no other."""
+    """Return a node's survey with the settings that its configuration files show.
+
+    A default only counts if every file was read, and includes no other.
+    """
     text = "\n".join(files)
     is_whole = all(files) and not _INCLUDE.search(text)
     settings, unseen = dict(node.settings), dict(node.unseen)
@@ -44,7 +47,7 @@ def with_files(node: NodeSurvey, facts: KnownStore, files: list[str]) -> NodeSur
 
 
 def describe_gaps(survey: StoreSurvey) -> Iterator[str]:
-    """Yield a sentence for each part that is missing, and that a result could have used."""
+    """Yield a sentence for each missing part of a survey that a result could have used."""
     nodes = survey.nodes
     if unread := [name for name in nodes if "settings" in nodes[name].unseen]:
         error = nodes[unread[0]].unseen["settings"]

@@ -39,7 +39,10 @@ _Route = Callable[[str, int], tuple[str, int]]
 def read_original(
     name: str, copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> VolatileData:
-    """Return what the originals of some nodes hold, if those are running. Raises EngineError."""
+    """Return the volatile data in the originals of these nodes, if those are running.
+
+    Raises EngineError.
+    """
     if not (present := _with_originals(copies, services)):
         return VolatileData()
     if copies[0].settings.host:
@@ -52,7 +55,7 @@ def read_original(
 def read_dataset_in_original(
     dataset: Dataset, copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> Reading:
-    """Read a few items there, if that is possible. Raises EngineError."""
+    """Read a few items of a dataset in the original, if that is possible. Raises EngineError."""
     if not (present := _with_originals(copies, services)) or copies[0].settings.host:
         return Reading()
     with _reaching(present, services) as (nodes, connect):
@@ -101,7 +104,10 @@ def _reaching(
 
 @contextmanager
 def _open_route(services: ComposeServices) -> Iterator[_Route]:
-    """Its containers are reached from the engine's host. No container joins their namespaces."""
+    """Yield a function that returns a route to a port of the original's containers.
+
+    They are reached from the engine's host. No container joins their namespaces.
+    """
     engine = services.application.engine
     if has_bridge_here(engine):
         with reading_original():
@@ -143,7 +149,10 @@ def _as_original(
 
 
 def _execute(id: str, command: str, timeout_s: float) -> str:
-    """RabbitMQ tells its queues only to its own command-line tools."""
+    """Run a shell command in a container of the original, and return its output.
+
+    RabbitMQ lists its queues only through its own command-line tools.
+    """
     try:
         return ask_docker(["exec", id, "sh", "-c", command], budget_s=timeout_s)
     except EngineError as error:

@@ -17,7 +17,10 @@ from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.store_drivers.original_store import works_in_original
 
 _ADDRESS = re.compile(r"\d+(\.\d+){3}")
-"""A server may reject a client for its address, and the copy has other ones."""
+"""A pattern for an IP address in an error.
+
+A server may reject a client for its address, and the copy has other ones.
+"""
 _REMEDY = (
     "Don't restart it yet. Put what was changed at run time into its command or its settings, "
     "so that a start has it, too."
