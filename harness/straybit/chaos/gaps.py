@@ -17,6 +17,7 @@ from straybit.chaos.checkers.own_data import judge_own_data
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.history.own_data import FileFate
 from straybit.chaos.history.records import TrialHistory
+from straybit.quoting.dollars import escape_dollars
 from straybit.quoting.excerpts import one_line
 
 ACCEPT_KEY = "accept_gaps"
@@ -116,4 +117,4 @@ def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
 def format_acceptance(names: Iterable[str]) -> str:
     """Return the line of a description that accepts the gaps of these names."""
     words = [name if _PLAIN_NAME.fullmatch(name) else json.dumps(name) for name in names]
-    return f"{ACCEPT_KEY}: [{', '.join(words)}]".replace("$", "$$")
+    return escape_dollars(f"{ACCEPT_KEY}: [{', '.join(words)}]")

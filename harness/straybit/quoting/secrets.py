@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from urllib.parse import quote, quote_plus, unquote
 
+from straybit.quoting.dollars import escape_dollars
 from straybit.quoting.patterns import (
     COMMON_WORDS,
     MASK,
@@ -290,7 +291,7 @@ def _spellings(secret: str) -> set[str]:
         repr(secret)[1:-1],
         repr(data)[2:-1],
         html.escape(secret),
-        secret.replace("$", "$$"),  # compose's model
+        escape_dollars(secret),  # compose's model
         " ".join(secret.split()),  # a report's excerpt
     }
     # That is how `mask_bytes` sees them.

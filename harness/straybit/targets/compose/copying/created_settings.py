@@ -11,6 +11,7 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from straybit.backends.containers.details import Config, ContainerDetails
+from straybit.quoting.dollars import escape_dollars, unescape_dollars
 from straybit.targets.compose.copying.health_checks import parse_duration
 from straybit.targets.compose.copying.identity import generated_host_name
 from straybit.targets.compose.description.links import Model
@@ -64,15 +65,15 @@ def _compare_program(service: Model, actual: Config, image: Config) -> Iterator[
     if has_entrypoint:
         expected_entrypoint = _unescaped(expected_entrypoint)
     if entrypoint != expected_entrypoint:
-        yield "entrypoint", list(map(_escaped, entrypoint))
+        yield "entrypoint", list(map(escape_dollars, entrypoint))
     if entrypoint != expected_entrypoint or command != (written_command or _words(default_command)):
-        yield "command", list(map(_escaped, command))
+        yield "command", list(map(escape_dollars, command))
 
     if actual.user != (service.get("user") or image.user):
         yield "user", actual.user
     folder = service.get("working_dir") or image.working_dir
     if PurePosixPath("/", actual.working_dir) != PurePosixPath("/", folder):
-        yield "working_dir", _escaped(actual.working_dir)
+        yield "working_dir", escape_dollars(actual.working_dir)
     signal = service.get("stop_signal") or image.stop_signal or _DEFAULT_SIGNAL
     if isinstance(actual.stop_signal, str) and (actual.stop_signal or _DEFAULT_SIGNAL) != signal:
         yield "stop_signal", actual.stop_signal
@@ -106,7 +107,7 @@ def _environment_as_created(service: Model, actual: Config, image: Config) -> di
     for name, value in values.items():
         is_default = value == defaults.get(name) or name.upper() in _ADDED_BY_TOOLS
         if written.get(name) or not (name in written or is_default):
-            environment[name] = _escaped(value)
+            environment[name] = escape_dollars(value)
     return environment
 
 
@@ -117,8 +118,4 @@ def _words(words: tuple[str, ...] | list[str] | str) -> list[str]:
 
 
 def _unescaped(words: list[str] | tuple[str, ...]) -> list[str]:
-    return [word.replace("$$", "$") for word in words]
-
-
-def _escaped(text: str) -> str:
-    return text.replace("$", "$$")
+    return [unescape_dollars(word) for word in words]

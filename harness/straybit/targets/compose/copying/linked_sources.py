@@ -11,6 +11,7 @@ from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
+from straybit.quoting.dollars import escape_dollars, unescape_dollars
 from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.description.links import Model
 
@@ -19,10 +20,10 @@ def follow_inner_links(model: Model) -> Model:
     """Return a model in which each folder inside another source is where its links lead."""
     model = deepcopy(model)
     places = list(_list_places(model))
-    sources = [Path(settings[key].replace("$$", "$")) for settings, key in places]
+    sources = [Path(unescape_dollars(settings[key])) for settings, key in places]
     for (settings, key), source in zip(places, sources, strict=True):
         if (target := _follow(source, sources)) != source:
-            settings[key] = str(target).replace("$", "$$")
+            settings[key] = escape_dollars(str(target))
     return model
 
 

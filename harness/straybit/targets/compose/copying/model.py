@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from straybit.quoting.dollars import escape_dollars, unescape_dollars
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.copying.health_checks import HealthChecks
 from straybit.targets.compose.copying.hooks import with_hooks
@@ -139,7 +140,7 @@ class CopyModel:
 
     def _own_volume(self, key: str, old: Model | None) -> dict[str, Any]:
         """`down --volumes` must keep what it keeps of the original, such as a mounted folder."""
-        labels = {label: _escaped(value) for label, value in self.seal.labels.items()}
+        labels = {label: escape_dollars(value) for label, value in self.seal.labels.items()}
         removable = {"name": self.volumes[key], "labels": labels}
         if old and is_in_memory(old):
             return {**removable, "driver_opts": old["driver_opts"]}
@@ -207,7 +208,7 @@ class CopyModel:
         points = [*(mount["target"] for mount in mounts), *of_image]
         for point in facts.added_volumes:
             if not point_around(point, points):
-                mounts.append({"type": "volume", "target": _escaped(point)})
+                mounts.append({"type": "volume", "target": escape_dollars(point)})
         return [_at_real_path(mount, facts.moved_points) for mount in mounts]
 
     def _container(
@@ -222,7 +223,7 @@ class CopyModel:
         service["security_opt"] = [one for one in options if one.startswith(_SECURITY_OPTIONS)]
         # A balancer or an updater of the user's would adopt a container with its labels.
         of_image = dict.fromkeys(facts.image_config.get("Labels") or (), "")
-        of_seal = {key: _escaped(one) for key, one in seal.labels.items()}
+        of_seal = {key: escape_dollars(one) for key, one in seal.labels.items()}
         service["labels"] = of_image | _OPT_OUT_LABELS | of_seal
         logging = old.get("logging") or {}
         is_local = logging.get("driver") in _LOCAL_LOGS  # another driver may send it elsewhere
@@ -272,11 +273,11 @@ def _name_volumes_of_hooks(services: Model, volumes: Model) -> dict[str, Any]:
 
 
 def _at_real_path(mount: dict[str, Any], moved_points: Mapping[str, str]) -> dict[str, Any]:
-    target = mount["target"].replace("$$", "$")
+    target = unescape_dollars(mount["target"])
     point = point_around(target, moved_points)
     if not point or moved_points[point] == point:
         return mount
-    return {**mount, "target": _escaped(moved_points[point] + target.removeprefix(point))}
+    return {**mount, "target": escape_dollars(moved_points[point] + target.removeprefix(point))}
 
 
 def networks_of(service: Model) -> list[str]:
@@ -314,7 +315,7 @@ def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
     environment = {**facts.defaults, **(service.get("environment") or {})}
     for name, value in environment.items():
         if not value and facts.environment.get(name):
-            environment[name] = _escaped(facts.environment[name])
+            environment[name] = escape_dollars(facts.environment[name])
     return environment
 
 
@@ -325,7 +326,3 @@ def _depending_only_on(names: Collection[str], service: dict[str, Any]) -> dict[
     if links := service.get("links"):
         service["links"] = [link for link in links if link.partition(":")[0] in names]
     return service
-
-
-def _escaped(text: str) -> str:
-    return text.replace("$", "$$")

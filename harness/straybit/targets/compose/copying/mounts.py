@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.quoting.dollars import escape_dollars, unescape_dollars
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.copying.view.sockets import mounts_engine
@@ -137,11 +138,11 @@ def is_in_memory(volume: Model) -> bool:
 
 
 def _path(as_printed: str) -> Source:
-    return Source(str(PurePosixPath(as_printed.replace("$$", "$"))), is_volume=False)
+    return Source(str(PurePosixPath(unescape_dollars(as_printed))), is_volume=False)
 
 
 def _point_of(mount: Model) -> str:
-    return str(mount["target"]).replace("$$", "$").rstrip("/")
+    return unescape_dollars(str(mount["target"])).rstrip("/")
 
 
 def _shown(path: str) -> str:
@@ -255,7 +256,7 @@ class MountPlan:
     def _inner_mounts(self, mount: Model, outer: Part) -> Iterator[dict[str, Any]]:
         for part in self.parts.values():
             if part.source.is_inside(outer.source) and self._is_shown_in(part, outer):
-                below = _relative(part.source, outer.source).replace("$", "$$")
+                below = escape_dollars(_relative(part.source, outer.source))
                 place = {"target": f"{mount['target'].rstrip('/')}/{below}", "type": "bind"}
                 yield _on_part({**place, "read_only": mount.get("read_only")}, part, {})
 

@@ -18,6 +18,7 @@ from typing import Any
 
 from straybit.backends.containers.variables import users_environment
 from straybit.chaos.errors import TargetError
+from straybit.quoting.dollars import escape_dollars, unescape_dollars
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.description.asking import FileReader
@@ -73,7 +74,7 @@ class Revision:
 
     def has_changed(self, path: str) -> bool:
         """Return whether a tracked file at or below a path of the working tree has changed."""
-        real_path = os.path.realpath(path.replace("$$", "$"))
+        real_path = os.path.realpath(unescape_dollars(path))
         return any(changed.is_relative_to(real_path) for changed in self._changed)
 
     def read_model(self, newer: Model) -> dict[str, Any]:
@@ -138,4 +139,4 @@ def _list_paths(model: Model) -> Iterator[tuple[dict[str, Any], str, bool]]:
 
 
 def _in_json(folder: Path) -> str:
-    return json.dumps(str(folder), ensure_ascii=False).strip('"').replace("$", "$$")
+    return escape_dollars(json.dumps(str(folder), ensure_ascii=False).strip('"'))

@@ -10,6 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 
 from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.quoting.dollars import escape_dollars
 from straybit.targets.compose.description.links import settings_of
 
 
@@ -35,7 +36,7 @@ def _ask_for_values(versions: Sequence[tuple[str, int]]) -> Sequence[tuple[str, 
     """Give each file to a service of its own, whose environment then has the values."""
     paths = [path for path, _ in versions]
     services = {
-        f"file-{number}": {"image": "none", "env_file": path.replace("$", "$$")}
+        f"file-{number}": {"image": "none", "env_file": escape_dollars(path)}
         for number, path in enumerate(paths)
     }
     options = ["--project-name=straybit", "--file=-", *(f"--env-file={path}" for path in paths)]

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from straybit.engine.capture.addresses import find_ports, hosts_in
+from straybit.quoting.dollars import unescape_dollars
 from straybit_faults.values import known_schemes
 
 Model = Mapping[str, Any]
@@ -117,7 +118,7 @@ def settings_of(service: Model) -> dict[str, str]:
     )
     found = {"": words, **(service.get("environment") or {})}
     return {
-        name: str(value).replace("$$", "$") for name, value in found.items() if value is not None
+        name: unescape_dollars(str(value)) for name, value in found.items() if value is not None
     }
 
 

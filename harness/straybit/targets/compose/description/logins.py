@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from straybit.quoting.dollars import unescape_dollars
 from straybit.stores.settings import TEXTS
 from straybit.targets.compose.description.description import KEY
 from straybit.targets.compose.description.errors import shown
@@ -70,7 +71,7 @@ def _change_by_yaml(written: Scalar, value: object) -> str:
 def _change_by_compose(written: Scalar, value: object, dollar: str) -> str:
     text = written.text.replace("$$", _ESCAPED_DOLLAR)
     without_variables, count = _VARIABLE.subn("", text)
-    unescaped = str(value).replace("$$", "$")
+    unescaped = unescape_dollars(str(value))
     if count and without_variables.replace(_ESCAPED_DOLLAR, "$") == unescaped:
         cause = "a variable without a value, and leaves that out"
     elif _VARIABLE_IN_WORD.search(text):

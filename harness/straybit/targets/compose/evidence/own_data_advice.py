@@ -18,6 +18,7 @@ from straybit.chaos.gaps import format_acceptance
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import SINGLE_COPY, Dataset, StoreSurvey
+from straybit.quoting.dollars import escape_dollars
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.evidence.original_data import ServiceFolder
 from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes
@@ -183,4 +184,4 @@ def _name_for_exemption(harm: DatasetHarm) -> str:
 
 
 def _as_list(texts: Sequence[str]) -> str:
-    return json.dumps(texts, ensure_ascii=False).replace("$", "$$")
+    return escape_dollars(json.dumps(texts, ensure_ascii=False))

@@ -21,6 +21,7 @@ import msgspec
 
 from straybit.chaos.errors import TargetError
 from straybit.engine.capture.proxy_links import OBSERVE
+from straybit.quoting.dollars import escape_dollars
 from straybit.targets.compose.description.links import (
     ComposeLink,
     Model,
@@ -130,9 +131,7 @@ def build_override(
             "init": True,
             "labels": {**labels},
         }
-    configs = {
-        name: {"content": _bodies(proxy).replace("$", "$$")} for name, proxy in proxies.items()
-    }
+    configs = {name: {"content": escape_dollars(_bodies(proxy))} for name, proxy in proxies.items()}
     text = json.dumps(
         {"services": added, "networks": {OURS: {"labels": {**labels}}}, "configs": configs}
     )

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from straybit.backends.containers.containers import ONE_OFF, SERVICE
+from straybit.quoting.dollars import unescape_dollars
 from straybit.targets.compose.containers.application import PROJECT
 from straybit.targets.compose.description.links import Model
 from straybit_faults.view.protocol import Json
@@ -133,7 +134,7 @@ def _pick(source: Mapping[str, Any], keys: tuple[str, ...]) -> Json:
 
 def _own_labels(settings: Model) -> dict[str, str]:
     labels = settings.get("labels") or {}
-    return {key: str(value).replace("$$", "$") for key, value in labels.items()}
+    return {key: unescape_dollars(str(value)) for key, value in labels.items()}
 
 
 def _published_ports(service: Model) -> Json:
