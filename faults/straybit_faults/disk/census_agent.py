@@ -28,6 +28,7 @@ from straybit_faults.disk.census_protocol import (
     FileTimes,
 )
 from straybit_faults.disk.serving import serve
+from straybit_faults.disk.write_watch import WriteWatch
 
 MAX_SEARCHED_BYTES = 16 * 10**6
 """At the end of a file."""
@@ -44,6 +45,7 @@ class CensusAgent:
     def __init__(self, root: str, mounts: dict[str, str]) -> None:
         self._root = root
         self._mounts = mounts
+        self._watches: dict[str, WriteWatch] = {}
 
     def perform(self, request: CensusRequest) -> object:
         """Return the result of a request. Raises OSError if the container has exited."""
@@ -55,8 +57,11 @@ class CensusAgent:
                 result = list(map(self._inspect, paths))
             case protocol.HashFiles(paths):
                 result = list(map(self._hash, paths))
-            case protocol.ExamineFiles(paths, text):
-                result = [self._examine(path, text) for path in paths]
+            case protocol.WatchFiles(paths):
+                self._watches = dict(self._watch(paths))
+                result = None
+            case protocol.ExamineFiles(text):
+                result = dict(self._examine(text))
             case protocol.MarkUnread(paths):
                 result = {path: times for path in paths if (times := self._mark_unread(path))}
             case protocol.ListTimes(folders):
@@ -128,13 +133,18 @@ class CensusAgent:
             return None
         return FileStatus(status.st_size, status.st_mtime_ns)
 
-    def _examine(self, path: str, text: str) -> protocol.FileTraits | None:
-        with suppress(OSError), self._open(path) as file:
-            status = os.fstat(file.fileno())
-            file.seek(max(0, status.st_size - MAX_SEARCHED_BYTES))
-            content = file.read(MAX_SEARCHED_BYTES)
-            return protocol.FileTraits(status.st_ino, text.encode() in content)
-        return None
+    def _watch(self, paths: Collection[str]) -> Iterator[tuple[str, WriteWatch]]:
+        for path in paths:
+            with suppress(OSError), self._open(path) as file:
+                yield path, WriteWatch(file.fileno())
+
+    def _examine(self, text: str) -> Iterator[tuple[str, protocol.FileTraits]]:
+        for path, watch in self._watches.items():
+            with suppress(OSError), self._open(path) as file:
+                size = os.fstat(file.fileno()).st_size
+                file.seek(max(0, size - MAX_SEARCHED_BYTES))
+                has_text = text.encode() in file.read(MAX_SEARCHED_BYTES)
+                yield path, protocol.FileTraits(watch.classify(file.fileno()), has_text)
 
     def _mark_unread(self, path: str) -> FileTimes | None:
         """A read of our own proves that the file system records reads."""

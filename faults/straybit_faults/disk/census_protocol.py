@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
 from typing import NamedTuple
 
 import msgspec
@@ -25,10 +26,23 @@ class FileTimes(NamedTuple):
     written: int
 
 
-class FileTraits(NamedTuple):
-    """A file that was replaced by a rename has another `inode`."""
+class WriteStyle(StrEnum):
+    """How a program has written to a file."""
 
-    inode: int
+    REPLACED = "replaced"
+    """Another file has its path now, as after a rename."""
+    REWRITTEN = "rewritten"
+    """It was emptied, and then written again."""
+    EDITED = "edited"
+    """Some of its old bytes have changed, as the pages of a database do."""
+    APPENDED = "appended"
+    """All its old bytes have stayed."""
+
+
+class FileTraits(NamedTuple):
+    """How a file was written since `WatchFiles`, and whether it has the text."""
+
+    style: WriteStyle
     has_text: bool
 
 
@@ -68,10 +82,15 @@ class HashFiles(_Request, frozen=True):
     paths: list[str]
 
 
-class ExamineFiles(_Request, frozen=True):
-    """Return the `FileTraits` of each, or None if it cannot be read."""
+class WatchFiles(_Request, frozen=True):
+    """Remember some files as they are now, for `ExamineFiles`."""
 
     paths: list[str]
+
+
+class ExamineFiles(_Request, frozen=True):
+    """Return the `FileTraits` of each watched file that can be read, by its path."""
+
     text: str
 
 
@@ -87,4 +106,6 @@ class ListTimes(_Request, frozen=True):
     folders: list[str]
 
 
-CensusRequest = ListFiles | InspectPaths | HashFiles | ExamineFiles | MarkUnread | ListTimes
+CensusRequest = (
+    ListFiles | InspectPaths | HashFiles | WatchFiles | ExamineFiles | MarkUnread | ListTimes
+)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from straybit.causes.kinds import CauseKind
 from straybit.causes.records import Cause, Remedy
 from straybit.chaos.durations import format_duration
@@ -80,7 +82,9 @@ def is_from_lagging_replica(store: str, age_s: float, *, replica: str, lag_s: fl
         kind=CauseKind.BACKUP_IS_OLD,
         subject=store,
         evidence=f"{_describe_age(age_s)}, as one from a lagging replica does: {lag}.",
-        remedy=Remedy("back up the leader, or wait until the replica has caught up."),
+        remedy=Remedy(
+            f"back up a node that has all writes, or wait until {replica} has caught up."
+        ),
     )
 
 
@@ -122,14 +126,51 @@ def may_omit_node() -> Cause:
 # -- the user's own data ---------------------------------------------------------------------------
 
 
-def copies_live_sqlite(owner: str) -> Cause:
+def copies_live_sqlite(owner: str, path: str) -> Cause:
     """Return the cause for a database of SQLite that is damaged after the restore."""
     return Cause(
         kind=CauseKind.BACKUP_COPIES_LIVE_SQLITE,
         services=(owner,),
-        evidence="the backup has copied a database of SQLite while it was written.",
+        subject=path,
+        evidence=f"the backup has copied the SQLite file {path} while it was written.",
         has_hit_own_data=True,
-        remedy=Remedy("take it with `sqlite3 FILE '.backup COPY'`, or with `VACUUM INTO`."),
+        remedy=Remedy(_ask_sqlite(path)),
+    )
+
+
+def lacks_sqlite_log(owner: str, path: str, *, has_hit_own_data: bool) -> Cause:
+    """Return the cause for a restored file of SQLite that is a plain copy, without its log.
+
+    If only straybit's writes are missing, the application may keep those somewhere else.
+    """
+    return Cause(
+        kind=CauseKind.BACKUP_LACKS_SQLITE_LOG,
+        services=(owner,),
+        subject=path,
+        evidence=(
+            f"the restore has a plain copy of {path}, but not its write-ahead log {path}-wal, "
+            "which has all commits since the last checkpoint."
+        ),
+        is_only_possible=not has_hit_own_data,
+        has_hit_own_data=has_hit_own_data,
+        remedy=Remedy(
+            f"{_ask_sqlite(path)} Copying both files is only safe while the application is stopped."
+        ),
+    )
+
+
+def doubt_sqlite_log(path: str) -> str:
+    """Return the line about a log that the restore lacks, and that a good backup does not need."""
+    return (
+        f"The latest commits to {path} were in its write-ahead log {path}-wal. "
+        f"If the backup only copies the first file, {_ask_sqlite(path)}"
+    )
+
+
+def _ask_sqlite(path: str) -> str:
+    return (
+        f"let SQLite write the backup: with `sqlite3 {shlex.quote(path)} '.backup COPY'`, "
+        "with `VACUUM INTO`, or with the backup function of your library."
     )
 
 
@@ -176,6 +217,16 @@ def restore_breaks_start() -> Cause:
             "restore only your own databases and accounts. If the test of `down` and `up` "
             "fails, too, fix that first."
         ),
+    )
+
+
+def may_lack_files() -> Cause:
+    """Return the possible cause for a restored application without a cluster that does not work."""
+    return Cause(
+        kind=CauseKind.RESTORE_LACKS_FILES,
+        evidence="the restore lacks something that a service needs.",
+        is_only_possible=True,
+        remedy=Remedy(_LOST_MOUNTS),
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from straybit.causes.kinds import CauseKind
 from straybit.causes.records import Cause, Remedy
+from straybit.quoting.phrases import join_phrases
 
 
 def blocked_call(service: str, call: str) -> Cause:
@@ -13,12 +14,16 @@ def blocked_call(service: str, call: str) -> Cause:
     )
 
 
-def caller_stays_broken(service: str, node: str) -> Cause:
+def caller_stays_broken(
+    service: str, node: str, *, has_leader: bool, has_subscriptions: bool
+) -> Cause:
     """Return the cause for a part of the application that has not connected again."""
-    remedy = (
-        "after an error, let it connect again, look for the current leader, "
-        "and renew its subscriptions."
-    )
+    steps = ["connect again"]
+    if has_leader:
+        steps.append("look for the current leader")
+    if has_subscriptions:
+        steps.append("renew its subscriptions")
+    remedy = f"after an error, let it {join_phrases(steps)}."
     return _in_caller(CauseKind.CALLER_STAYS_BROKEN, service, node, remedy)
 
 
@@ -37,12 +42,16 @@ def caller_starts_slowly(service: str, node: str) -> Cause:
     return _in_caller(CauseKind.CALLER_STARTS_SLOWLY, service, node, remedy)
 
 
-def proxy_misses_leader(service: str, node: str, *, early_writes: int, failed: int) -> Cause:
+def proxy_misses_store(
+    service: str, node: str, *, has_peers: bool, early_writes: int, failed: int
+) -> Cause:
     """Return the cause for a proxy. Of its `early_writes` before the fault, some have `failed`."""
-    remedy = "let it check which node takes writes, and not only that a port is open."
+    remedy = "after an error, let it look up the address of the store, and connect again."
+    if has_peers:
+        remedy = "let it check which node takes writes, and not only that a port is open."
     note = f"Even before the fault, {failed} of {early_writes} writes through it failed."
     notes = (note,) if failed else ()
-    return _in_caller(CauseKind.PROXY_MISSES_LEADER, service, node, remedy, notes=notes)
+    return _in_caller(CauseKind.PROXY_MISSES_STORE, service, node, remedy, notes=notes)
 
 
 def _in_caller(

@@ -1,4 +1,4 @@
-"""The one table of all kinds of cause."""
+"""All kinds of cause."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class CauseKind(StrEnum):
-    """What is wrong with a system. The members are in order of precedence, worst first."""
+    """What is wrong with a system. `ranking.py` puts the members in order."""
 
     # A service stays down.
     NO_START_ON_OWN_DATA = "no-start-on-own-data"
@@ -40,6 +40,7 @@ class CauseKind(StrEnum):
     BACKUP_MIXES_MOMENTS = "backup-mixes-moments"
     BACKUP_IS_OLD = "backup-is-old"
     BACKUP_COPIES_LIVE_SQLITE = "backup-copies-live-sqlite"
+    BACKUP_LACKS_SQLITE_LOG = "backup-lacks-sqlite-log"
     BACKUP_HAS_OLDER_FILES = "backup-has-older-files"
     BACKUP_OMITS_DATA = "backup-omits-data"
     RESTORE_OMITS_NODE = "restore-omits-node"
@@ -60,7 +61,7 @@ class CauseKind(StrEnum):
     BLOCKED_CALL = "blocked-call"
     CALLER_STAYS_BROKEN = "caller-stays-broken"
     CALLER_LOSES_SUBSCRIPTION = "caller-loses-subscription"
-    PROXY_MISSES_LEADER = "proxy-misses-leader"
+    PROXY_MISSES_STORE = "proxy-misses-store"
     CALLER_STARTS_SLOWLY = "caller-starts-slowly"
 
     # A store does harm by itself.

@@ -10,12 +10,14 @@ from straybit.causes.kinds import CauseKind
 from straybit.causes.records import Advice, Cause, Defect
 from straybit.quoting.excerpts import one_line
 
+NOT_TRIED = "straybit has not tried this advice on your application."
+"""It can only try the typed changes of a compose file."""
 _WITHOUT_LABEL = frozenset(
     {
         CauseKind.CALLER_STAYS_BROKEN,
         CauseKind.CALLER_LOSES_SUBSCRIPTION,
         CauseKind.CALLER_STARTS_SLOWLY,
-        CauseKind.PROXY_MISSES_LEADER,
+        CauseKind.PROXY_MISSES_STORE,
         CauseKind.JOB_REDELIVERED_LATE,
     }
 )
@@ -57,7 +59,11 @@ def describe_cause(cause: Cause) -> str:
 
 def describe_remedy(cause: Cause) -> list[str]:
     """Return the lines of a cause's remedy, and of its alternatives."""
-    lines = f"To prevent it: {cause.remedy.text}".split("\n") if cause.remedy else []
+    lines = []
+    if remedy := cause.remedy:
+        lines += f"To prevent it: {remedy.text}".split("\n")
+        if not remedy.changes:
+            lines.append(NOT_TRIED)
     return [*lines, *cause.alternatives]
 
 

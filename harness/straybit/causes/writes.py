@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from straybit.causes.kinds import CauseKind
 from straybit.causes.records import Cause, Remedy
 
@@ -15,13 +17,10 @@ _SYNC = Remedy(
     "The test cannot see that attribute, so give it the `cluster.accept_risk` from its failure."
 )
 _REPLACE = Remedy(
-    "write a new file, call fsync on it, rename it, and call fsync on the folder.",
+    "write to a temporary file in the same folder, call fsync on it, rename it over the old one, "
+    "and call fsync on the folder. Answer only after that."
 )
 _COMMIT_FIRST = Remedy("answer only after the commit has succeeded.")
-_ACKNOWLEDGE_LATE = (
-    "acknowledge a job only when it is done. "
-    "If the code is not yours, look for a setting that does that, like Celery's `task_acks_late`."
-)
 _KEEP_JOBS = (
     "make both the queue and each job durable, and wait until the store confirms the job. "
     "If that takes a new queue, let the workers empty the old one before you delete it."
@@ -56,10 +55,21 @@ def unsynced_sqlite(file: WrittenPath) -> Cause:
     return _in_file(CauseKind.UNSYNCED_SQLITE, file, evidence, remedy)
 
 
-def unsynced_file(file: WrittenPath, lost: Sequence[str]) -> Cause:
-    """Return the cause for a file that is written again and again. `lost` has the harmed paths."""
-    evidence = f"{file.container} does not sync what it writes to {_name_first(lost)}."
+def unsynced_append(file: WrittenPath) -> Cause:
+    """Return the cause for a file that only grows, and has lost its end."""
+    evidence = f"{file.container} does not sync what it appends to {file.path}."
     return _in_file(CauseKind.UNSYNCED_FILE, file, evidence, _SYNC)
+
+
+def unsynced_edit(file: WrittenPath) -> Cause:
+    """Return the cause for a file whose old bytes change. It may have a journal of its own."""
+    evidence = f"{file.container} does not sync what it changes in {file.path}."
+    unless_journaled = (
+        "That is only enough if the format of the file survives half a write, as that of a "
+        f"database does. Otherwise, {_REPLACE.text}"
+    )
+    cause = _in_file(CauseKind.UNSYNCED_FILE, file, evidence, _SYNC)
+    return replace(cause, alternatives=(unless_journaled,))
 
 
 def unsynced_new_files(
@@ -95,14 +105,26 @@ def unsynced_rename(file: WrittenPath) -> Cause:
     return _in_file(CauseKind.UNSYNCED_RENAME, file, evidence, remedy)
 
 
-def overwritten_in_place(file: WrittenPath, *, had_full_disk: bool) -> Cause:
+def overwritten_without_sync(file: WrittenPath) -> Cause:
+    """Return the cause for a file that each write empties, and that a power failure has hit."""
+    evidence = (
+        f"{file.container} overwrites {file.path} in place: it empties the file, and writes it "
+        "again. A sync alone is not enough, since a crash in between loses all its content."
+    )
+    return _in_file(CauseKind.OVERWRITTEN_IN_PLACE, file, evidence, _REPLACE)
+
+
+def overwritten_in_place(
+    file: WrittenPath, *, had_full_disk: bool, is_only_possible: bool = False
+) -> Cause:
     """Return the cause for a file that has lost its old content without getting the new."""
     event = "on the full disk" if had_full_disk else "when it was stopped"
     evidence = (
         f"{file.container} empties {file.path} before it writes the new content, "
         f"and could not finish that {event}."
     )
-    return _in_file(CauseKind.OVERWRITTEN_IN_PLACE, file, evidence, _REPLACE)
+    cause = _in_file(CauseKind.OVERWRITTEN_IN_PLACE, file, evidence, _REPLACE)
+    return replace(cause, is_only_possible=is_only_possible)
 
 
 def kept_in_no_volume(file: WrittenPath, *, place: str, remedy: Remedy) -> Cause:
@@ -191,10 +213,15 @@ def queue_loses_jobs(worker: str, queue: str, *, loses_all_writes: bool) -> Caus
     )
 
 
-def job_acknowledged_early(worker: str, queue: str, *, was_queue_stopped: bool) -> Cause:
+def job_acknowledged_early(
+    worker: str, queue: str, *, was_queue_stopped: bool, uses_celery: bool
+) -> Cause:
     """Return the cause for jobs that a stopped worker had taken."""
     conclusion = "So it acknowledges a job before it runs."
-    remedy = _ACKNOWLEDGE_LATE
+    setting = "If the code is not yours, look for a setting that does that."
+    if uses_celery:
+        setting = "In Celery, set `task_acks_late`."
+    remedy = f"acknowledge a job only when it is done. {setting}"
     if was_queue_stopped:
         conclusion = f"Either it acknowledges a job before it runs, or {queue} lost them."
         remedy += f" Also, {_KEEP_JOBS}"
@@ -210,13 +237,13 @@ def job_acknowledged_early(worker: str, queue: str, *, was_queue_stopped: bool) 
     )
 
 
-def job_redelivered_late() -> Cause:
+def job_redelivered_late(*, uses_celery: bool) -> Cause:
     """Return the cause for writes that still wait in a queue."""
+    setting = "; in Celery, it is `visibility_timeout`" if uses_celery else ""
     return Cause(
         kind=CauseKind.JOB_REDELIVERED_LATE,
         evidence=(
             "These writes are not lost. If a worker has taken a job and not finished it, many "
-            "queues deliver it again only after a timeout, often an hour. Shorten that; "
-            "in Celery, it is `visibility_timeout`."
+            f"queues deliver it again only after a timeout, often an hour. Shorten that{setting}."
         ),
     )

@@ -7,13 +7,16 @@ from msgspec.structs import replace
 
 from straybit.causes import starts, volumes
 from straybit.causes.kinds import CauseKind
+from straybit.causes.ranking import TABLE
 from straybit.causes.records import Cause, Defect, Remedy
+from straybit.causes.wording import NOT_TRIED
 from straybit.chaos.errors import TrialFailed
 from straybit.journal.records import PytestResult, SuiteTest
 from straybit.report.console.failure import describe_finding
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.suite.answer import find_answer
 
+KINDS = [kind for harm in TABLE for kind in harm.kinds]
 OLD_DATA = "lost old data"
 CACHE = Cause(kind=CauseKind.STORE_WEAKNESS, services=("cache",), evidence="it saves nothing.")
 DATABASE = replace(CACHE, services=("db",), has_hit_own_data=True)
@@ -39,7 +42,7 @@ def problems_of(*tests):
 
 def rank_every_kind(reword):
     """Each kind fails one test alone, and another one together with a second kind."""
-    causes = [Cause(kind=kind, evidence=kind, remedy=Remedy(kind)) for kind in CauseKind]
+    causes = [Cause(kind=kind, evidence=kind, remedy=Remedy(kind)) for kind in KINDS]
     groups = [*itertools.pairwise(causes), *([cause] for cause in reversed(causes))]
     tests = [
         failed(f"test_{number}", OLD_DATA, *map(reword, group))
@@ -61,8 +64,13 @@ def test_rewording_every_cause_changes_no_ranking(template):
         return replace(cause, evidence=words, remedy=Remedy(words), alternatives=(words,))
 
     ranking = rank_every_kind(lambda cause: cause)
-    assert [kinds for kinds, _ in ranking] == [[kind] for kind in CauseKind]
+    assert [kinds for kinds, _ in ranking] == [[kind] for kind in KINDS]
     assert rank_every_kind(reword) == ranking
+
+
+def test_each_kind_of_cause_has_one_place_in_the_table():
+    """Only the causes of old runs have none, and come last."""
+    assert sorted([*KINDS, CauseKind.UNRECORDED]) == sorted(CauseKind)
 
 
 def test_a_loss_of_own_data_comes_before_one_of_our_writes():
@@ -102,5 +110,6 @@ def test_a_folder_keeps_the_remedy_that_it_shares():
         "Likely cause: web keeps data in /a, which is in no volume.",
         "Likely cause: web keeps data in /b, which is in no volume.",
         "To prevent it: mount all.",
+        NOT_TRIED,
         "Seen in down.",
     ]

@@ -8,7 +8,7 @@ from ruamel.yaml import YAML
 from straybit.causes import starts, stops, volumes
 from straybit.causes.changes import Dependency, InitProcess, PinnedImage, RestartPolicy, Tmpfs
 from straybit.causes.records import Cause, Remedy
-from straybit.causes.wording import describe_advice
+from straybit.causes.wording import NOT_TRIED, describe_advice
 
 
 def early_start(*, exit_status=1, follows_depends_on=False):
@@ -71,8 +71,15 @@ def test_a_remedy_for_several_folders_is_told_once():
         "Likely cause: web keeps data in /b, which is in no volume.",
         "To prevent it: add these:",
         "    volumes",
+        NOT_TRIED,
         "A remark.",
     ]
+
+
+@pytest.mark.parametrize(("exit_status", "is_marked"), [(None, True), (1, False)])
+def test_only_advice_without_a_typed_change_is_marked_as_not_tried(exit_status, is_marked):
+    """A service that never exits needs other code, and one that exits only needs a policy."""
+    assert (NOT_TRIED in describe_advice([early_start(exit_status=exit_status)])) == is_marked
 
 
 def test_the_identity_of_a_cause_has_none_of_its_words():

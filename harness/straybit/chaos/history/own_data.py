@@ -239,6 +239,17 @@ class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """The file that has got its values, and where that is, if it has left a volume."""
 
 
+class MissingLog(msgspec.Struct, frozen=True):
+    """The SQLite file at `path` had commits in its write-ahead log, and was restored without one.
+
+    A backup that SQLite has written needs no log. One that `is_plain_copy` has the same bytes as
+    the file had at the disaster, and so none of those commits.
+    """
+
+    path: str
+    is_plain_copy: bool
+
+
 class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The user's data in one store, in one SQLite file, or in the files of one container."""
 
@@ -267,6 +278,7 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     """None for files, and in the histories of earlier versions."""
     is_restored: bool = False
     """Whether the data was lost in a disaster, and this is about its restore."""
+    missing_log: MissingLog | None = None
     objects: ObjectCheck | None = None
     not_compared: str = ""
     """What else the restore of such a store may lack."""

@@ -6,6 +6,7 @@ from straybit.causes.kinds import CauseKind
 from straybit.causes.records import Cause
 from straybit.causes.starts import no_restart_policy
 from straybit.causes.wording import describe_advice
+from straybit.causes.writes import job_redelivered_late
 from straybit.chaos.checkers.culprits import stores_behind
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.findings import TrialFindings
@@ -14,6 +15,7 @@ from straybit.chaos.history.operations import StoreLayout, TrialStage
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import ProbeResult, ProbeRound, WriteTrace
+from straybit.chaos.history.survey import NodeRole, NodeSurvey, StoreSurvey
 from straybit.chaos.history.visitor import APPLICATION
 from straybit.chaos.workload.connections.backlog import MAX_BACKLOG_S, Backlog
 from straybit.report.console.harm import summarize_harm
@@ -31,7 +33,7 @@ ENQUEUED, DELIVERED = Hop("web", "queue", True), Hop("worker", "queue", False)
 INSERTED = Hop("web", "db", True)
 ROW = Holder("db", "the table notes")
 UPLOADS = KeptFile("web", "/data/uploads", FileRole.FOLDER, Place.MOUNT)
-LOG = KeptFile("web", "/data/access.log", FileRole.REWRITTEN, Place.MOUNT)
+LOG = KeptFile("web", "/data/access.log", FileRole.APPENDED, Place.MOUNT)
 QUEUED = Way(hops=[ENQUEUED, DELIVERED], holders=[ROW])
 IN_TABLE = Way(hops=[INSERTED, Hop("worker", "db", False)], holders=[ROW])
 DIRECT = Way(hops=[INSERTED], holders=[ROW])
@@ -88,6 +90,55 @@ def test_a_lost_rename_is_told_from_lost_content(is_empty, words):
     losses = {"web": [FileLoss(notes.path, 110, is_empty=is_empty)]}
     lost = LostWrites(keys=["a"], way=Way(files=[notes]), stopped=["web"], losses=losses)
     assert words in lost.diagnose().evidence
+
+
+@pytest.mark.parametrize(
+    ("role", "has_shrunk", "kind", "remedy"),
+    [
+        (FileRole.REWRITTEN, False, CauseKind.OVERWRITTEN_IN_PLACE, "write to a temporary file"),
+        (FileRole.APPENDED, False, CauseKind.UNSYNCED_FILE, "call fsync on the file"),
+        (FileRole.EDITED, False, CauseKind.UNSYNCED_FILE, "call fsync on the file"),
+        (FileRole.EDITED, True, CauseKind.OVERWRITTEN_IN_PLACE, "write to a temporary file"),
+    ],
+)
+def test_an_overwritten_file_is_told_from_one_that_lacks_a_sync(role, has_shrunk, kind, remedy):
+    """The power failure has done the same to each, but a sync does not mend an overwritten one."""
+    notes = KeptFile("web", "/data/notes", role, Place.MOUNT)
+    cause = LostWrites(
+        keys=["a"],
+        way=Way(files=[notes]),
+        stopped=["web"],
+        losses={"web": [FileLoss(notes.path, 110)]},
+        shrunk=[notes] * has_shrunk,
+    ).diagnose()
+    assert cause.kind is kind
+    assert cause.remedy.text.startswith(remedy)
+
+
+@pytest.mark.parametrize("uses_celery", [True, False])
+def test_celery_is_only_named_if_the_worker_runs_it(uses_celery):
+    """Both causes in a worker have a setting there."""
+    hops = {"a": [ENQUEUED, DELIVERED]}
+    lost = LostWrites(
+        keys=["a"], way=QUEUED, stopped=["worker"], hops=hops, uses_celery=uses_celery
+    )
+    assert ("Celery" in lost.diagnose().remedy.text) == uses_celery
+    assert ("Celery" in job_redelivered_late(uses_celery=uses_celery).evidence) == uses_celery
+
+
+@pytest.mark.parametrize(
+    ("roles", "remedy"),
+    [
+        (["leader"], "let it connect again."),
+        (["unknown", "unknown"], "let it connect again."),
+        (["leader", "follower"], "let it connect again and look for the current leader."),
+    ],
+)
+def test_a_leader_is_only_named_if_the_store_has_one(roles, remedy):
+    """A single server may call itself the leader, and the nodes of some clusters are all equal."""
+    nodes = {f"db{number}": NodeSurvey(role=NodeRole(role)) for number, role in enumerate(roles)}
+    history = outage_history(surveys=[StoreSurvey(name="db", nodes=nodes)])
+    assert explain_caller(history, APPLICATION).remedy.text.endswith(remedy)
 
 
 def test_a_folder_stands_for_those_below_it():

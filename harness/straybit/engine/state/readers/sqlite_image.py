@@ -50,6 +50,13 @@ def read_image(path: str, read_file: ReadFile, *, may_be_torn: bool = False) -> 
     return image
 
 
+def has_newer_log(main_file: bytearray, log: bytearray) -> bool:
+    """Return whether a write-ahead log has commits that no checkpoint has copied yet."""
+    image = main_file.copy()
+    _apply_log(image, log)
+    return image != main_file
+
+
 def _apply_log(image: bytearray, log: bytearray) -> None:
     """Copy the pages of committed transactions from the write-ahead log."""
     if len(log) < _LOG_HEADER.size:

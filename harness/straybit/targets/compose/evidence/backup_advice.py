@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from straybit.causes import backups
 from straybit.causes.records import Advice, Cause
@@ -12,6 +12,7 @@ from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.data.restore import RestoreFindings
 from straybit.chaos.checkers.own_data import DatasetHarm
 from straybit.chaos.checkers.restores import Restore, find_restores
+from straybit.chaos.checkers.stores import nodes_of
 from straybit.chaos.history.backup import BackupRecord
 from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.records import TrialHistory
@@ -35,13 +36,27 @@ def explain_restore(
     restores = find_restores(history)
     backup = history.backup or restores[0].backup
     own_harms = [harm for harm in OwnDataFindings(history).proven if harm.risk in risks]
+    harmed = {harm.store for harm in own_harms}
+    is_plain_copy = any(_lacks_log(one) for one in history.own_data if one.store in harmed)
     causes = _diagnose_backup(history, backup, find_facts)
-    if cause := next(causes, None):
+    if not is_plain_copy and (cause := next(causes, None)):
         yield cause
     elif own_harms:
         yield from _explain_omissions(history, backup, own_harms, suggest_volumes)
     else:
-        yield _guess(restores, find_facts)
+        yield from _guess(history, restores, find_facts)
+
+
+def _lacks_log(check: OwnDataCheck) -> bool:
+    """Return whether a restored file of SQLite is known to lack the commits in its log."""
+    return check.missing_log is not None and check.missing_log.is_plain_copy
+
+
+def _doubt_logs(checks: Iterable[OwnDataCheck]) -> Iterator[str]:
+    """After a later checkpoint, a plain copy cannot be told from a good backup."""
+    for check in checks:
+        if check.missing_log and not check.missing_log.is_plain_copy:
+            yield backups.doubt_sqlite_log(check.missing_log.path)
 
 
 def _mixes_moments(restore: Restore, find_facts: _FindFacts, *, is_only_possible: bool) -> Cause:
@@ -93,6 +108,7 @@ def _explain_omissions(
         yield from explain_places(own, check, suggest_volumes)
         if in_volumes := [harm for harm in own if not harm.place]:
             yield _diagnose_omission(check, in_volumes)
+            yield from _doubt_logs([check])
         yield from suggest_exemption(own, check)
     if backup.interruption:
         yield backups.doubt_interrupted(backup.interruption)
@@ -101,8 +117,10 @@ def _explain_omissions(
 
 
 def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> Cause:
-    if any(change.damage for change in check.changes):
-        return backups.copies_live_sqlite(check.owner)
+    if (log := check.missing_log) and log.is_plain_copy:
+        return backups.lacks_sqlite_log(check.owner, log.path, has_hit_own_data=True)
+    for damaged in (change.dataset for change in check.changes if change.damage):
+        return backups.copies_live_sqlite(check.owner, damaged.name)
     proven = [one for one in check.files.folders if one.evidence] if check.files else []
     if proven and all(folder.is_recent for folder in proven):
         return backups.has_older_files(check.owner, proven[0].folder)
@@ -113,14 +131,32 @@ def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> Cau
     return backups.omits_data(names, subject=harms[0].dataset.name, service=check.service)
 
 
-def _guess(restores: Sequence[Restore], find_facts: _FindFacts) -> Cause:
+def _guess(
+    history: TrialHistory, restores: Sequence[Restore], find_facts: _FindFacts
+) -> Iterator[Advice]:
+    """Yield what may explain a failure in which all of the user's own data is back."""
     for restore in restores:
         layout = restore.log.layout
-        if restore.has_left_out_all or (layout.is_application and restore.age_s):
-            return backups.may_omit_data(layout.name)
+        if layout.is_application and (restore.has_left_out_all or restore.age_s):
+            yield from _guess_in_application(history.own_data, layout.name)
+            return
+        if restore.has_left_out_all:
+            yield backups.may_omit_data(layout.name)
+            return
         if not (restore.was_read or layout.is_application):
-            return _mixes_moments(restore, find_facts, is_only_possible=True)
-    return backups.may_omit_node()
+            yield _mixes_moments(restore, find_facts, is_only_possible=True)
+            return
+    has_cluster = any(len(nodes_of(restore.log.layout)) > 1 for restore in restores)
+    yield backups.may_omit_node() if has_cluster else backups.may_lack_files()
+
+
+def _guess_in_application(checks: Sequence[OwnDataCheck], store: str) -> Iterator[Advice]:
+    for check in checks:
+        if (log := check.missing_log) and log.is_plain_copy:
+            yield backups.lacks_sqlite_log(check.owner, log.path, has_hit_own_data=False)
+            return
+    yield backups.may_omit_data(store)
+    yield from _doubt_logs(checks)
 
 
 def _diagnose_age(restore: Restore, facts: BackupFacts | None) -> Cause:

@@ -9,8 +9,9 @@ from straybit.chaos.checkers.dependents import has_store_returned, lacks_only_su
 from straybit.chaos.checkers.hindrances import NOT_UP
 from straybit.chaos.checkers.ledger import write_logs
 from straybit.chaos.history.operations import TrialStage
-from straybit.chaos.history.problems import short_name
+from straybit.chaos.history.problems import ProblemKind, short_name
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.survey import NodeRole, StoreSurvey
 from straybit.chaos.history.visitor import APPLICATION
 
 
@@ -24,11 +25,35 @@ def explain_caller(history: TrialHistory, caller: str) -> Cause | None:
     if lacks_only_subscription(history):
         return callers.caller_loses_subscription(service, caller)
     if caller in (*history.dependents, APPLICATION):
-        return callers.caller_stays_broken(service, caller)
+        return callers.caller_stays_broken(
+            service,
+            caller,
+            has_leader=any(map(_has_leader, history.surveys)),
+            has_subscriptions=_was_unsubscribed(history, caller),
+        )
     writes = [write for log in write_logs(history) for write in log.writes if write.node == caller]
     early = [write for write in writes if write.stage is TrialStage.BASELINE]
     failed = sum(not write.is_ok for write in early)
-    return callers.proxy_misses_leader(service, caller, early_writes=len(early), failed=failed)
+    return callers.proxy_misses_store(
+        service,
+        caller,
+        has_peers=any(len(survey.nodes) > 1 for survey in history.surveys),
+        early_writes=len(early),
+        failed=failed,
+    )
+
+
+def _has_leader(survey: StoreSurvey) -> bool:
+    """Return whether one of several nodes leads. A single server may call itself the leader."""
+    roles = [node.role for node in survey.nodes.values()]
+    return len(roles) > 1 and NodeRole.LEADER in roles
+
+
+def _was_unsubscribed(history: TrialHistory, caller: str) -> bool:
+    """Return whether any probe has found a caller without one of its subscriptions."""
+    results = (result for probes in history.probes for result in probes.results)
+    failures = (one for result in results if result.dependent == caller for one in result.failures)
+    return any(failure.kind is ProblemKind.UNSUBSCRIBED for failure in failures)
 
 
 def _was_starting(history: TrialHistory, caller: str) -> bool:

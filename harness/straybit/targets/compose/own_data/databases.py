@@ -13,7 +13,13 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import ContainerDetails
-from straybit.chaos.history.own_data import ApplicationActivity, DatasetChange, OwnDataCheck
+from straybit.backends.containers.files import read_file
+from straybit.chaos.history.own_data import (
+    ApplicationActivity,
+    DatasetChange,
+    MissingLog,
+    OwnDataCheck,
+)
 from straybit.chaos.history.survey import Dataset
 from straybit.engine.state.readers.sqlite_image import NoDatabaseError
 from straybit.stores.own_data.comparison import Comparison, prefer_original
@@ -26,6 +32,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.own_data.files import find_discarded
 from straybit.targets.compose.own_data.reader import read_sqlite
+from straybit.targets.compose.own_data.sqlite_logs import LogWatch
 from straybit.targets.compose.store_drivers.starts import find_started
 
 _UNREADABLE = f"it needs the application's own SQLite, or comes after the first {MAX_TABLES} tables"
@@ -56,6 +63,11 @@ class SqliteFile:
         return read_database(
             image, is_exempt=lambda table: settings.is_exempt(self.dataset(table).name), like=like
         )
+
+    def read_bytes(self, path: str) -> bytearray:
+        """Return one of its files in the present container. Raises OSError and BackendError."""
+        services = self.services
+        return read_file(services.application.engine, services.inspect(self.name), path)[1]
 
     def read_at_rest(self) -> SqliteContents:
         """Read it without a fault. Raises OSError and BackendError."""
@@ -108,6 +120,7 @@ class DatabaseWatch:
         }
         self._comparisons: dict[str, Comparison] = {}
         self._at_disaster: SqliteContents | None = None
+        self._log_watch: LogWatch | None = None
 
     def keep_resting(self) -> None:
         """See `DataWatch`."""
@@ -116,6 +129,15 @@ class DatabaseWatch:
             self._at_disaster = self._file.read(details, self._before)
         except (OSError, BackendError) as error:
             self._why_unread = str(error)
+        with suppress(OSError, BackendError):  # advice changes no verdict
+            self._log_watch = LogWatch(self._file.path, self._file.read_bytes)
+
+    @cached_property
+    def _missing_log(self) -> MissingLog | None:
+        """Only the first comparison after a restore comes before the application makes a log."""
+        with suppress(OSError, BackendError):
+            return self._log_watch.inspect_restored() if self._log_watch else None
+        return None
 
     def inspect_empty(self) -> int:
         """See `DataWatch`. Only a store is started before its restore."""
@@ -154,6 +176,7 @@ class DatabaseWatch:
             has_restarted=bool(started),
             service=service_of(self._file.name),
             application=ApplicationActivity(started=started, why_unread=_NO_TRAFFIC),
+            missing_log=self._missing_log if self._at_disaster else None,
         )
 
     def _find_changes(self, *, has_started: bool) -> Iterator[DatasetChange]:

@@ -65,10 +65,13 @@ class FileReader:
         statuses = self._agent.ask(protocol.InspectPaths(list(paths)), list[FileStatus | None])
         return dict(zip(paths, statuses, strict=True))
 
-    def examine(self, paths: Collection[str], text: str) -> dict[str, FileTraits]:
-        """Leave out those that cannot be read."""
-        traits = self._agent.ask(protocol.ExamineFiles(list(paths), text), list[FileTraits | None])
-        return {path: one for path, one in zip(paths, traits, strict=True) if one is not None}
+    def watch_writes(self, paths: Collection[str]) -> None:
+        """Remember some files as they are now, for `examine`."""
+        self._agent.do(protocol.WatchFiles(list(paths)))
+
+    def examine(self, text: str) -> dict[str, FileTraits]:
+        """Return how each watched file was written, and whether it has a text."""
+        return self._agent.ask(protocol.ExamineFiles(text), dict[str, FileTraits])
 
     def mark_unread(self, paths: Collection[str]) -> dict[str, FileTimes]:
         """Make the next read of some files show, and return the times that they had.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -46,6 +47,8 @@ from straybit_faults.client import ProxyError
 from straybit_faults.disk.private.protocol import FileLoss
 
 NO_WRITES = "What your application acknowledges: add `write` and `read` to the description."
+_CELERY = re.compile(r"\bceleryd?\b")
+"""Matches the command line of a worker, also after it has set its title."""
 
 
 class ApplicationWrites:
@@ -95,7 +98,7 @@ class ApplicationWrites:
     def _find_files(
         self, survey: ApplicationSurvey, before: Mapping[str, Census]
     ) -> Iterator[KeptFile]:
-        """One more write shows which of the changed files are replaced each time."""
+        """One more write shows how each of the changed files is written."""
         tracker, keys = self._tracker, survey.keys
         after = {name: one for name, one in tracker.take_censuses().items() if name in before}
         for name, census in after.items():
@@ -108,11 +111,9 @@ class ApplicationWrites:
             new = census.files.keys() - before[name].files.keys()
             changed[name] += sorted(new) if len(new) < len(keys.acknowledged) / 2 else ()
         if any(changed.values()):
-            earlier = tracker.examine(changed, prefix_of(keys.run))
-            survey.measure_delay()
-            later = tracker.examine(changed, prefix_of(keys.run))
+            traits = tracker.examine(changed, survey.measure_delay, prefix_of(keys.run))
             for name, census in after.items():
-                yield from find_kept_files(name, census, earlier[name], later[name])
+                yield from find_kept_files(name, census, traits[name])
 
     def describe_gaps(self) -> list[str]:
         """Return a line if a whole application is tested without any write through it."""
@@ -186,12 +187,19 @@ class ApplicationWrites:
         if is_blind:
             yield "If the fault has ended a session, let `write` and `read` log in each time."
         elif not (ledger.lost or ledger.unverified):
-            yield job_redelivered_late()
+            yield job_redelivered_late(uses_celery=self._has_celery_worker(ledger.store))
         elif cause := self._collect_evidence(ledger, history).diagnose():
             if cause.remedy:
                 yield replace(cause, store=store)
             else:
                 yield f"Lost{in_store(store)}: {cause.evidence}"
+
+    def _has_celery_worker(self, store: str) -> bool:
+        """Return whether the service that gets the jobs of a store's writes runs Celery."""
+        delivery = self._ways[store].delivery
+        processes = self._services.processes
+        workers = (name for name in processes if delivery and service_of(name) == delivery.service)
+        return any(_CELERY.search(line) for name in workers for line in processes[name])
 
     def _quote_error(self, history: TrialHistory) -> str:
         """Return a line about an error that the application keeps logging, or an empty string."""
@@ -229,6 +237,7 @@ class ApplicationWrites:
             },
             is_unreadable=not ledger.lost,
             reads_all=ledger.store in self._listed,
+            uses_celery=self._has_celery_worker(ledger.store),
             suggest_volumes=self._edits.suggest_volumes,
         )
 

@@ -40,6 +40,8 @@ class LostWrites:
     reads_all: bool = False
     is_unreadable: bool = False
     """Whether their reads have only failed. Then nothing but a damaged file explains that."""
+    uses_celery: bool = False
+    """Whether the worker of the way runs Celery."""
     suggest_volumes: SuggestVolumes = suggest_volumes
 
     def diagnose(self) -> Cause | None:
@@ -73,23 +75,38 @@ class LostWrites:
         if not plain:
             return None
         kept, loss = plain[0]
+        if kept.role is not FileRole.FOLDER:
+            return self._unsynced_file(kept, loss)
         file, paths = _path_of(kept), [lost.path for _, lost in plain]
-        if kept.role is FileRole.RENAMED and loss.is_empty:  # its content was not synced
-            return writes.unsynced_before_rename(file)
-        if kept.role is FileRole.RENAMED:
-            return writes.unsynced_rename(file)
-        if kept.role is FileRole.REWRITTEN:
-            return writes.unsynced_file(file, paths)
         # Several services may mount the folder, and nothing shows which of them writes to it.
         writers = [name for name, own in self.losses.items() if loss in own]
         return writes.unsynced_new_files(
             file, paths, writers=writers, are_gone=loss.is_gone, row=str(self._row or "")
         )
 
+    def _unsynced_file(self, kept: KeptFile, loss: FileLoss) -> Cause:
+        """The way in which a file is written decides whether a sync would be enough."""
+        file = _path_of(kept)
+        if kept.role is FileRole.RENAMED and loss.is_empty:  # its content was not synced
+            return writes.unsynced_before_rename(file)
+        if kept.role is FileRole.RENAMED:
+            return writes.unsynced_rename(file)
+        if kept.role is FileRole.REWRITTEN or kept in self.shrunk:
+            return writes.overwritten_without_sync(file)
+        if kept.role is FileRole.EDITED:
+            return writes.unsynced_edit(file)
+        return writes.unsynced_append(file)
+
     def _rewritten(self) -> Cause | None:
-        for kept in self.way.files if self.had_full_disk and self.has_lost_old else self.shrunk:
-            if kept.role is FileRole.REWRITTEN and kept.place is Place.MOUNT:
-                return writes.overwritten_in_place(_path_of(kept), had_full_disk=self.had_full_disk)
+        """A file that has lost its old content may have grown again since."""
+        for kept in (one for one in self.way.files if one.place is Place.MOUNT):
+            has_shrunk = kept in self.shrunk
+            if has_shrunk or (kept.role is FileRole.REWRITTEN and self.has_lost_old):
+                return writes.overwritten_in_place(
+                    _path_of(kept),
+                    had_full_disk=self.had_full_disk,
+                    is_only_possible=not (has_shrunk or self.had_full_disk),
+                )
         return None
 
     def _unread(self) -> Cause | None:
@@ -114,7 +131,9 @@ class LostWrites:
         has_lost_results = any(holder.store in self.harmed_stores for holder in self.way.holders)
         if not delivered or worker not in self.stopped or has_lost_results:
             return None
-        return writes.job_acknowledged_early(worker, queue, was_queue_stopped=queue in self.stopped)
+        return writes.job_acknowledged_early(
+            worker, queue, was_queue_stopped=queue in self.stopped, uses_celery=self.uses_celery
+        )
 
     def _too_early(self) -> Cause | None:
         first = self.way.first

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, suppress
 
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
@@ -110,19 +110,27 @@ class IdTracker:
         return {name: census for name, census in results if isinstance(census, Census)}
 
     def examine(
-        self, paths: Mapping[str, Sequence[str]], text: str
+        self, paths: Mapping[str, Sequence[str]], write: Callable[[], object], text: str
     ) -> dict[str, dict[str, FileTraits]]:
-        """Look for a text in some files of each container."""
+        """Return how `write` changes some files of each container, and which then have a text."""
         traits: dict[str, dict[str, FileTraits]] = {name: {} for name in paths}
-        for name in filter(paths.get, paths):
-            with suppress(BackendError), self._own_data.open_reader(name) as reader:
-                traits[name] = reader.examine(paths[name], text)
+        with ExitStack() as stack:
+            readers = {}
+            for name in filter(paths.get, paths):
+                with suppress(BackendError):
+                    reader = stack.enter_context(self._own_data.open_reader(name))
+                    reader.watch_writes(paths[name])
+                    readers[name] = reader
+            write()
+            for name, reader in readers.items():
+                with suppress(BackendError):
+                    traits[name] = reader.examine(text)
         return traits
 
     def measure(self, files: Collection[KeptFile]) -> dict[KeptFile, int]:
         """Return the size of each that is written in place, as far as it can be read."""
         sizes = {}
-        for file in (one for one in files if one.role is FileRole.REWRITTEN):
+        for file in (one for one in files if one.role.is_in_place):
             with suppress(BackendError), self._own_data.open_reader(file.container) as reader:
                 status = reader.inspect([file.path])[file.path]
                 sizes[file] = status.size if status else 0

@@ -12,7 +12,7 @@ from straybit.chaos.history.own_data import Place
 from straybit.chaos.workload.values import count_values
 from straybit.targets.compose.network.traffic import link_ends
 from straybit.targets.compose.own_data.census import Census
-from straybit_faults.disk.census_protocol import FileTraits
+from straybit_faults.disk.census_protocol import FileTraits, WriteStyle
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -44,6 +44,20 @@ class FileRole(Enum):
     SQLITE = "the SQLite file"
     RENAMED = "a new version of"
     REWRITTEN = "the file"
+    EDITED = "a part of"
+    APPENDED = "the end of"
+
+    @property
+    def is_in_place(self) -> bool:
+        """Whether a write changes a plain file, and does not replace it."""
+        return self in _ROLES_IN_PLACE.values()
+
+
+_ROLES_IN_PLACE = {
+    WriteStyle.REWRITTEN: FileRole.REWRITTEN,
+    WriteStyle.EDITED: FileRole.EDITED,
+    WriteStyle.APPENDED: FileRole.APPENDED,
+}
 
 
 class KeptFile(NamedTuple):
@@ -128,18 +142,18 @@ def find_new_folders(name: str, before: Census, after: Census, writes: int) -> I
 
 
 def find_kept_files(
-    name: str, census: Census, before: Mapping[str, FileTraits], after: Mapping[str, FileTraits]
+    name: str, census: Census, traits: Mapping[str, FileTraits]
 ) -> Iterator[KeptFile]:
-    """Yield those that one write has replaced, or that have its id."""
-    for path in sorted(before.keys() & after.keys()):
-        if before[path].inode != after[path].inode:
+    """Yield the files that one write has replaced, or that have its id."""
+    for path, (style, has_id) in sorted(traits.items()):
+        if style is WriteStyle.REPLACED:
             yield KeptFile(name, path, FileRole.RENAMED, census.place_of(path))
-        elif after[path].has_text:
-            yield KeptFile(name, path, FileRole.REWRITTEN, census.place_of(path))
+        elif has_id:
+            yield KeptFile(name, path, _ROLES_IN_PLACE[style], census.place_of(path))
 
 
 def without_logs(files: Sequence[KeptFile], *, has_holders: bool) -> list[KeptFile]:
     """Sort them. A file that only has the id may be a log, unless nothing else keeps it."""
-    others = [one for one in files if one.role is not FileRole.REWRITTEN]
+    others = [one for one in files if not one.role.is_in_place]
     chosen = others if others or has_holders else files
     return sorted(chosen, key=lambda one: list(FileRole).index(one.role))
