@@ -1,7 +1,7 @@
 """Every cause that straybit can name, with its remedy. This package does no I/O.
 
-    kinds       the ordered table of all kinds of cause
-    ranking     the order of a run's failures, and of the causes of each
+    kinds       all kinds of cause
+    ranking     the one table that orders a run's failures, and the causes of each
     records     `Cause`, `Remedy` and `Defect`
     changes     the typed changes to a compose file, and the steps that keep the data
     fix         the changes and the steps of all causes of a run

@@ -3,7 +3,7 @@
 import pytest
 
 from straybit.causes.changes import StoreFlag
-from straybit.causes.wording import describe_advice
+from straybit.causes.wording import NOT_TRIED, describe_advice
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.leaders import Handover, find_handovers
 from straybit.chaos.history.operations import Operation, Put, StoreLayout
@@ -88,7 +88,7 @@ def test_the_leaders_decide_between_the_disk_and_the_failover(handovers, wait, c
     text = explain(redis, kind="redis", fault="Kill", **evidence)
     assert text.count("Likely cause") == 1
     assert cause in text.splitlines()[0]
-    assert remedy in text.splitlines()[-2]
+    assert remedy in text.replace(f"{NOT_TRIED}\n", "").splitlines()[-2]
     assert "add `cache: true` to stores.db" in text.splitlines()[-1]
 
 
