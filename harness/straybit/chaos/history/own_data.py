@@ -10,11 +10,14 @@ from straybit.chaos.history.survey import Dataset
 from straybit.chaos.history.values import DatabaseValues
 
 EMPTIED_SHARE = 0.9
-"""In a dataset that is only counted or summed, a few new items hide the loss of old ones."""
+"""The share of a counted or summed dataset that must be lost for it to count as emptied.
+
+It is below 1, because a few new items hide the loss of old ones.
+"""
 
 
 class Place(StrEnum):
-    """Where a file is. Only a `MOUNT` survives `down` and `up`."""
+    """The kind of storage that holds a file. Only a `MOUNT` survives `down` and `up`."""
 
     LAYER = "in no volume"
     TMPFS = "in a tmpfs, and so in no volume"
@@ -23,12 +26,12 @@ class Place(StrEnum):
 
 
 class Divergence(msgspec.Struct, frozen=True, kw_only=True):
-    """Copies that had agreed, and then differed in the same way at each read for `lasted_s`."""
+    """A lasting difference between copies of a dataset that had agreed before."""
 
     nodes: tuple[str, ...]
-    """Those whose copy is no longer what it was."""
+    """The nodes whose copy has changed."""
     is_loss: bool
-    """Whether they lack something. Otherwise, they have other values."""
+    """Whether those nodes lack items. Otherwise, they have different values."""
     lasted_s: float
 
 
@@ -40,83 +43,95 @@ class Wipe(msgspec.Struct, frozen=True):
 
 
 class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One dataset, after the recovery. An item is a row, a key, a document or a message."""
+    """How one of the user's datasets differed after the recovery.
+
+    An item is a row, a key, a document or a message.
+    """
 
     dataset: Dataset
     nodes: tuple[str, ...] = ()
     """The nodes whose copies were read."""
     size: int | None = None
-    """How many items it had, if they were counted."""
+    """How many items the dataset had before the trial, if they were counted."""
     sampled: int = 0
-    """How many were compared one by one."""
+    """How many items were compared one by one."""
     summed: int = 0
-    """How many were compared through the sums of their hashes, in a large dataset."""
+    """How many items of a large dataset were compared through sums of their hashes."""
     is_sample: bool = False
-    """Whether others were not compared, or only in part."""
+    """Whether some items were not compared, or only in part."""
 
     kept: int = 0
-    """Those of `sampled` that are unchanged on some copy."""
+    """How many of the sampled items are unchanged on some copy."""
     missing: int = 0
-    """In a large dataset, this and the next two are lower bounds."""
+    """How many items are missing.
+
+    In a large dataset, this, `changed` and `corrupt` are lower bounds.
+    """
     changed: int = 0
-    """With another value, in a store that does not tell whether they were written."""
+    """How many items changed, in a store that does not tell whether they were written."""
     corrupt: int = 0
-    """With another value, although the store says that nobody has written them."""
+    """How many items changed, although the store says that nobody has written them."""
     shrunk_by: int = 0
     rewound_by: int = 0
-    """How far the end of its log has moved back."""
+    """How far the end of the dataset's log has moved back."""
     is_gone: bool = False
     divergence: Divergence | None = None
 
     was_written: bool = False
-    """Whether it has new items or new versions, which only a client can cause."""
+    """Whether the dataset has new items or versions, which only a client can cause."""
     was_at_rest: bool = False
-    """Whether nobody can have changed the compared items during a backup, and changed them back."""
+    """Whether the compared items cannot have changed and changed back during a backup."""
     expires: bool = False
-    """Whether the server itself may remove any of its items at any time."""
+    """Whether the server itself may remove any item of the dataset at any time."""
     was_seeded: bool = False
-    """Whether the new server had all of it before the restore, as from its first start."""
+    """Whether the new server already had the whole dataset before the restore."""
     was_restored: bool | None = None
-    """Whether the restore has then written any item anew. None if the items have no versions."""
+    """Whether the restore rewrote any item of a seeded dataset.
+
+    It is None if the items have no versions.
+    """
     was_reset: bool = False
-    """Whether it is volatile, and all its copies were in processes that have ended."""
+    """Whether the dataset is volatile, and every process that held a copy has ended."""
     other_writer: str = ""
-    """What may change it inside the server, such as `a TTL index`."""
+    """A mechanism of the server that may change the dataset, such as `a TTL index`."""
     errors: dict[str, str] = {}
-    """What each node has answered instead of the data that it had served."""
+    """The error that each node returned instead of the data that it had served before."""
     why_unread: str = ""
     """Why some copy was not compared. Unlike `errors`, that says nothing about the data."""
 
     size_after: int | None = None
-    """How many items it had at the first read after the recovery."""
+    """How many items the dataset had at the first read after the recovery."""
     same_values: int = 0
-    """Like `kept`, but also those that were written again."""
+    """How many sampled items have their old value, even if they were written again."""
     was_replaced: bool = False
-    """Whether its store says that it is no longer the same, as after DROP or TRUNCATE."""
+    """Whether the store says that the dataset was replaced, as after DROP or TRUNCATE."""
     wipe: Wipe | None = None
-    """What a service has sent after its start, and does not send routinely."""
+    """A request to empty the dataset that a service sent after its start, not routinely."""
     expired: int = 0
-    """How many of its rows had a time of expiry that has passed."""
+    """How many of the dataset's rows had an expiry time that has passed."""
     is_routine: bool = False
-    """Whether expiries, consumers, or what it loses without a fault account for its loss."""
+    """Whether expiries, consumers, or losses seen without a fault account for the loss."""
     is_explained: bool = False
-    """Like `is_routine`, but together with the requests that straybit has read."""
+    """Whether routine losses and the requests that straybit read account for the loss."""
     is_counted: bool | None = None
-    """Like `is_explained`, but together with the server's counts of edits. None without those."""
+    """Whether routine losses, requests and the server's edit counts account for the loss.
+
+    It is None if the server has no such counts.
+    """
     has_kept_newer: bool = False
-    """Whether an item has stayed that is newer than a lost one, so that nothing went back."""
+    """Whether an item newer than a lost one has stayed, which rules out a rollback."""
     only_grew: bool = False
-    """Whether it had been seen to grow without a fault, and never to lose an item."""
+    """Whether the dataset was seen to grow without a fault, and never to lose an item."""
     is_inherited: bool = False
-    """Whether it is compared with the original, since the copy's first start has wiped it."""
+    """Whether the dataset is compared with the original, as the copy's first start wiped it."""
     discarded_with: Place | None = None
-    """Where its file was, if the trial has discarded that place."""
+    """Where the dataset's file was, if the trial has discarded that place."""
     damage: str = ""
-    """What a database's own check has found, which it had passed before."""
+    """The damage found by a database's own integrity check, which had passed before."""
 
     @property
     def has_loss(self) -> bool:
-        """Whether anything that it had is missing, or has another value."""
+        """Whether any item that the dataset had is missing, or has another value."""
         return bool(self.is_gone or self.missing or self.shrunk_by or self.changed)
 
     @property
@@ -126,7 +141,7 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def held(self) -> int:
-        """How many items it is known to have had."""
+        """How many items the dataset is known to have had."""
         return self.size or self.compared
 
     @property
@@ -136,7 +151,7 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def is_emptied(self) -> bool:
-        """Whether none of its old items has stayed. It may have new ones."""
+        """Whether none of the dataset's old items remains. It may have new ones."""
         if self.is_gone:
             return True
         if self.same_values or not self.has_loss:
@@ -151,15 +166,15 @@ class FileFate(StrEnum):
     MISSING = "missing"
     EMPTIED = "emptied"
     CORRUPT = "corrupt"
-    """It has other bytes, although nobody has written it."""
+    """The file has other bytes, although nobody has written it."""
     REBUILT = "rebuilt"
     """The application has made a file of that name again, with other bytes."""
     REPRODUCED = "reproduced"
-    """The application has made it again, with the same bytes."""
+    """The application has made the file again, with the same bytes."""
     MOVED = "moved"
-    """After an update, its bytes are in another file or in a row."""
+    """After an update, the file's bytes are in another file or in a row."""
     REWRITTEN = "rewritten"
-    """An update has written other bytes into it."""
+    """An update has written other bytes into the file."""
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -171,44 +186,50 @@ class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     count: int
     example: str
     evidence: str = ""
-    """Why that is harm, as in `which a restart reads back`."""
+    """Why the change to these files is harm, as in `which a restart reads back`."""
     disposable: str = ""
-    """Why that is no harm, as in `in a place for caches`."""
+    """Why the change to these files is harmless, as in `in a place for caches`."""
     why_unread: str = ""
-    """Why straybit could not find out."""
+    """Why straybit could not find out whether these files matter."""
     is_recent: bool = False
     """Whether the example was made during the trial, around a backup."""
 
 
 class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The files of one container. `in_mounts` and `hashed` count among those `at_rest`."""
+    """The result of comparing the files of one container before and after a trial.
+
+    `in_mounts` and `hashed` count among the files `at_rest`.
+    """
 
     at_rest: int = 0
     in_mounts: int = 0
     hashed: int = 0
     folders: tuple[FolderChange, ...] = ()
     unused_points: tuple[str, ...] = ()
-    """Its volumes without any file. One of them may be meant for what was lost."""
+    """The container's volumes that hold no file. One of them may be meant for what was lost."""
     why_unread: str = ""
     moved: int = 0
     vacated: tuple[str, ...] = ()
-    """How many an update has moved, and the first folders that they were in."""
+    """The first few folders from which an update has moved files. `moved` counts the files."""
 
 
 class LostObjects(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The objects of one `kind`, such as `index`, that a restore lacks. `names` are the first."""
+    """Database objects of one `kind`, such as `index`, that a restore lacks.
+
+    `names` has only the first few.
+    """
 
     kind: str
     names: tuple[str, ...]
     count: int
     is_behind: bool = False
-    """Whether they are sequences that would give out old numbers again."""
+    """Whether the objects are sequences that would give out old numbers again."""
     is_unused: bool = False
-    """Whether they are for roles that no service is known to use."""
+    """Whether the objects belong to roles that no service is known to use."""
 
 
 class ObjectCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What a store has beside its items, after a restore."""
+    """The result of comparing a store's other objects, such as indexes, after a restore."""
 
     compared: int = 0
     lost: tuple[LostObjects, ...] = ()
@@ -221,7 +242,7 @@ class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaul
 
     started: tuple[str, ...] = ()
     why_unread: str = ""
-    """Why some of their requests to the store may not have been seen."""
+    """Why some of these services' requests to the store may not have been seen."""
 
 
 class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -236,7 +257,7 @@ class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """Where the SQLite file was, if the update has discarded that place."""
     moved_to: str = ""
     moved_into: Place | None = None
-    """The file that has got its values, and where that is, if it has left a volume."""
+    """The kind of place of `moved_to`, the file that got the values, if they left a volume."""
 
 
 class MissingLog(msgspec.Struct, frozen=True):
@@ -251,39 +272,45 @@ class MissingLog(msgspec.Struct, frozen=True):
 
 
 class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The user's data in one store, in one SQLite file, or in the files of one container."""
+    """The result of checking the user's data in one store, SQLite file or container."""
 
     store: str
     item: str
-    """What its datasets hold, such as `row`."""
+    """The word for one item of the datasets, such as `row`."""
     changes: tuple[DatasetChange, ...] = ()
     omissions: tuple[str, ...] = ()
     """A phrase for each reason why other datasets were not read."""
     is_incomplete: bool = False
-    """Whether a limit of straybit is among those reasons."""
+    """Whether one of straybit's own limits caused an omission."""
     other_writer: str = ""
     """Who else could write to the store, such as `the service web`."""
     test_writer: str = ""
-    """How the test itself could, such as `a command of the test`."""
+    """How the test itself could write to the store, such as `a command of the test`."""
     has_restarted: bool = False
-    """Whether any of its nodes has."""
+    """Whether any node of the store has restarted."""
     away: tuple[str, ...] = ()
     has_recovered: bool = True
     read_at: float | None = None
     """When the last comparison began."""
     service: str = ""
-    """The one whose container has the data, unless that is in a store."""
+    """The service whose container has the data, unless the data is in a store."""
     files: FileCheck | None = None
     application: ApplicationActivity | None = None
-    """None for files, and in the histories of earlier versions."""
+    """What the application did during the trial.
+
+    It is None for files, and in the histories of earlier versions.
+    """
     is_restored: bool = False
     """Whether the data was lost in a disaster, and this is about its restore."""
     missing_log: MissingLog | None = None
     objects: ObjectCheck | None = None
     not_compared: str = ""
-    """What else the restore of such a store may lack."""
+    """The other things that the restore of such a store may lack, and that were not compared."""
     update: UpdateCheck | None = None
-    """Only after an update. The `changes` then only have what could not be read."""
+    """What an update did to the values; None without an update.
+
+    After an update, `changes` only has what could not be read.
+    """
 
     @property
     def compared_values(self) -> int:

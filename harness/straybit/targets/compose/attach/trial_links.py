@@ -53,7 +53,7 @@ class ComposeLinks(AttachedLinks):
             self.server = DivertingServer(proxies.sidecars.hub, self._taps, self)
 
     def learn(self, messages: Iterable[CapturedMessage]) -> None:
-        """Take the messages of the baseline runs, and create the links that are still unused."""
+        """Remember the messages of the baseline runs, and create the links not used yet."""
         for message in messages:
             self._baseline_wires[message.link] = [message.wire]
             self._baseline_messages[message.link, message.kind].append(message)

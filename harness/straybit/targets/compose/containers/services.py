@@ -68,7 +68,7 @@ class ComposeServices(ComposeContainers):
         is_attached: bool = True,
     ) -> None:
         self.copy = application if isinstance(application, ApplicationCopy) else None
-        """The application, if that is a copy. Nothing in it needs a permission."""
+        """The application if it is a copy, and otherwise None. Nothing in it needs a permission."""
         super().__init__(
             application,
             route,
@@ -92,11 +92,11 @@ class ComposeServices(ComposeContainers):
         self.shells = ContainerShells(application.engine, self, self.limits)
         self.heartbeats = Heartbeats()
         self.visitor: Visitor | None = None
-        """Only a copy has one, and only if no service has its name."""
+        """The visitor's container. Only a copy has one, and only if no service has its name."""
         if self.copy and VISITOR not in application.model["services"]:
             self.visitor = Visitor(application.engine, self.copy.gate)
         self.variables: dict[str, str] = {}
-        """What `prepare` passes on to later commands."""
+        """The variables that `prepare` passes on to later commands."""
         self.restarts = Restarts(self, proxies, say)
         self.routes = NodeRoutes(
             self,
@@ -114,7 +114,10 @@ class ComposeServices(ComposeContainers):
 
     @override
     def published(self, service: str, port: int) -> tuple[str, int]:
-        """See ComposeContainers. A sealed copy publishes nothing, so this process forwards it."""
+        """Return the address on this machine of a container's TCP port.
+
+        A sealed copy publishes nothing, so this process forwards the port.
+        """
         if self.copy is None or service not in self.names:
             return super().published(service, port)
         return self.routes.lasting(service, port)
@@ -148,7 +151,7 @@ class ComposeServices(ComposeContainers):
         return self.login_source_in(self.details[name])
 
     def login_source_in(self, details: ContainerDetails) -> LoginSource:
-        """Return the same for a container that need not be under test."""
+        """Return the variables, the command and the files of any container, by its details."""
 
         @cache
         def read_text(path: str) -> str:

@@ -39,7 +39,10 @@ class StopRefusal:
 
 @dataclass(frozen=True)
 class StopRules:
-    """Decides by the `effects` of each container. `may_restart` is as in `Description`."""
+    """The rules for which containers may be stopped, by the `effects` of stopping each.
+
+    `may_restart` is as in `Description`.
+    """
 
     effects: Mapping[str, StopEffects]
     may_restart: Collection[str] = ()

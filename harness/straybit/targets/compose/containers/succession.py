@@ -40,7 +40,7 @@ class Succession:
         return "" if place is None else self._names.get(place, "")
 
     def take_successor(self, name: str) -> str:
-        """Return the id of the new container, once; an empty string while the old one exists."""
+        """Return the id of the container that replaces a removed one, only once; or ""."""
         if name not in self.removed or name not in self.waiting:
             return ""
         self.removed.remove(name)
@@ -62,7 +62,7 @@ def is_stop_signal(sent: str, stop_signal: str) -> bool:
 
 
 def signal_number(text: str) -> int | None:
-    """Return the number on Linux, or None for a real-time signal, which only ever stops systemd."""
+    """Return a signal's number on Linux; None for a real-time one, which only stops systemd."""
     if text.isdigit():
         return int(text) if int(text) < _FIRST_REAL_TIME_SIGNAL else None
     return _LINUX_SIGNALS.get(text.upper().removeprefix("SIG"))

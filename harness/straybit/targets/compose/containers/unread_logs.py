@@ -11,7 +11,7 @@ from straybit.backends.containers.engine import EngineError
 
 
 class UnreadLogs:
-    """Hands out each line once, even if its container has been replaced since. Thread-safe."""
+    """The unread lines of the containers' logs, each of which is handed out once. Thread-safe."""
 
     def __init__(self, containers: Containers) -> None:
         self._containers = containers

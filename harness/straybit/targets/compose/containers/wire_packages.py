@@ -12,7 +12,7 @@ _METADATA_FOLDER = "straybit_other_wires-0.dist-info"
 
 
 def wire_files() -> dict[str, bytes]:
-    """Return the modules and entry points of these wires, by their paths in a wheel.
+    """Return the modules and entry points of other packages' wires, by their paths in a wheel.
 
     A wire that cannot be loaded here is left out.
     """
@@ -31,7 +31,7 @@ def wire_files() -> dict[str, bytes]:
 
 
 def wire_checks() -> str:
-    """Return the lines of a Dockerfile that warn if one of these wires cannot be imported.
+    """Return Dockerfile lines that warn if another package's wire cannot be imported.
 
     The image still works without it. The proxy refuses a fault that needs the wire.
     """

@@ -27,7 +27,9 @@ _ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split 
 
 @dataclass(frozen=True, kw_only=True)
 class CopyVolumes:
-    """The `names` of a copy's own volumes. Its `folders` stand in for those of the original.
+    """The volumes of a copy: their `names`, and the `folders` that replace the original's.
+
+    Its `folders` stand in for those of the original.
 
     `private` has the disks on which the copy has started, or else the reason why it has none.
     """
@@ -38,7 +40,10 @@ class CopyVolumes:
 
 
 class CopyDisks:
-    """The only way to damage a volume. Methods raise VolumeRefusedError and BackendError."""
+    """The disks of a copy, through which alone a volume can be damaged.
+
+    Methods raise VolumeRefusedError and BackendError.
+    """
 
     def __init__(
         self, services: ComposeServices, image: str, *, guardian: Guardian, volumes: CopyVolumes
@@ -52,12 +57,12 @@ class CopyDisks:
         """Returns where the data of some containers will be; see `DrivenStore`."""
         self.cut_numbers = itertools.count()
         self.is_damaged = False
-        """Whether a fault has changed its files or containers."""
+        """Whether a fault has changed the copy's files or containers."""
         self.has_disaster = False
         self.is_spent = False
         """Whether the next test needs another copy."""
         self.agents = ExitStack()
-        """Ends the other agents that a test has started."""
+        """A stack that ends the other agents that a test has started."""
         self._start_order: Sequence[str] = []
         self._run_without_disks = f"{self._application.run_label}-substitutes"
         self._latest: tuple[list[str], DataVolumes] | None = None
@@ -69,7 +74,10 @@ class CopyDisks:
     # -- where the data is -------------------------------------------------------------------------
 
     def find_data(self) -> DataVolumes:
-        """Return the same result until the test ends, or a container is replaced."""
+        """Return the volumes that hold each container's data.
+
+        The result is cached until the test ends, or a container is replaced.
+        """
         services = self._services
         ids = list(map(services.id_of, services.names))
         if self._latest is None or self._latest[0] != ids:
@@ -179,7 +187,10 @@ class CopyDisks:
         self.is_damaged = True
 
     def _note_start_order(self) -> None:
-        """The engine gives out the lowest free address, and peers may remember the old ones."""
+        """Record the order of the containers' addresses, in which they must start again.
+
+        The engine gives out the lowest free address, and peers may remember the old ones.
+        """
         self._start_order = sorted(self._services.names, key=self._addresses)
 
     def _addresses(self, name: str) -> list[int]:
@@ -223,7 +234,7 @@ class CopyDisks:
             raise
 
     def start(self, names: Collection[str]) -> None:
-        """Start those of these containers that have exited, in the order of their addresses."""
+        """Start the given containers that have exited, in the order of their addresses."""
         self._services.start_together(self.in_start_order(names))
 
     def in_start_order(self, names: Collection[str]) -> list[str]:
@@ -245,13 +256,16 @@ class CopyDisks:
     # -- room --------------------------------------------------------------------------------------
 
     def measure_capacity(self) -> int:
-        """Return how many bytes of the engine's disk its private disks can take."""
+        """Return how many bytes of the engine's disk the copy's private disks can take."""
         if isinstance(self.volumes.private, str):
             return 0
         return self.private.agent.ask(MeasureCapacity(), int)
 
     def _describe_full_disks(self) -> Iterator[str]:
-        """The user's own disk would have had more room."""
+        """Yield a line for each private disk that is full, although no fault has filled it.
+
+        The user's own disk would have had more room.
+        """
         private = self.volumes.private
         if isinstance(private, PrivateDisks) and private.agent.is_running:
             with suppress(BackendError, VolumeRefusedError):  # the next fault reports that

@@ -37,7 +37,7 @@ API = 8474
 FRONT = 61_001
 """The first port in a proxy's container for what the application publishes."""
 OURS = "straybit"
-"""The beginning of the names of all that is added."""
+"""The prefix of the names of everything that the override adds."""
 _ALL_PORTS = "ports instead of the others"
 """Stands for `ports: !override`, which replaces the list in the compose file.
 

@@ -34,7 +34,10 @@ from straybit_faults.client import ProxyServer
 
 @dataclass(frozen=True)
 class FallbackProxies:
-    """See `ApplicationProxies`. These proxies are services, so a restart leaves no gap."""
+    """The proxies of the fallback, which run as services of the application.
+
+    This implements `ApplicationProxies`. A restart of another service leaves no gap.
+    """
 
     server: ProxyServer
     application: Application
@@ -43,19 +46,19 @@ class FallbackProxies:
     aims_at_paths = False  # the image may be that of 0.3
 
     def callers(self) -> Sequence[str]:
-        """See ApplicationProxies."""
+        """Return the services that were created again behind proxies."""
         return self.recreated
 
     def unproxied_links(self) -> list[ComposeLink]:
-        """See ApplicationProxies."""
+        """Return the links whose connections do not go to a proxy."""
         return sorted(self.application.connections())
 
     def check_outside(self) -> None:
-        """See ApplicationProxies."""
+        """Raise EngineError if a service is connected to an outside server that is not allowed."""
         check_connections(self.application, self.allowlist)
 
     def close_gaps(self) -> Sequence[str]:
-        """See ApplicationProxies."""
+        """Return no services, since no connection can bypass these proxies after a restart."""
         return ()
 
     bypassing_callers = gaps = close_gaps

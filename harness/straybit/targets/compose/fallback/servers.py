@@ -51,7 +51,10 @@ class ProxyServers(ProxyServer):
         attributes: Mapping[str, Any],
         **options: Any,
     ) -> ToxicInfo:
-        """See ProxyServer. The image may be that of 0.3, which only finds a text as it is."""
+        """Add a toxic, without the attribute `decoded`.
+
+        The image may be that of 0.3, which only finds a text as it is.
+        """
         known = {name: value for name, value in attributes.items() if name != "decoded"}
         return super().add_toxic(proxy, kind, known, **options)
 
@@ -67,7 +70,7 @@ class ProxyServers(ProxyServer):
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
-        """See ProxyServer. Receipts are numbered in the order in which they were first fetched."""
+        """Return the receipts of all servers, numbered in the order of their first fetch."""
         servers = [self._owners[proxy]] if proxy in self._owners else self._servers
         numbers = self._receipt_numbers
         receipts = []

@@ -18,16 +18,16 @@ class LeftBehind:
 
     service: str
     unmounted: Sequence[DataFolder] = ()
-    """The data that was in no volume."""
+    """The data folders that were in no volume."""
     anonymous: Sequence[DataFolder] = ()
-    """The data in volumes that it did not get."""
+    """The data folders in anonymous volumes that the new container did not get."""
     named_after_host: str = ""
-    """A path in its data that has the old container's generated host name."""
+    """A path in the service's data that has the old container's generated host name."""
     unused_points: Sequence[str] = ()
-    """Where it has lasting volumes without any data."""
+    """The mount points of lasting volumes that hold no data."""
 
     def points(self) -> list[str]:
-        """Return where it needs a volume."""
+        """Return the mount points at which the service needs a volume."""
         return sorted({folder.point for folder in (*self.unmounted, *self.anonymous)})
 
 

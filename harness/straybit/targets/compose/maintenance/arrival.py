@@ -34,7 +34,7 @@ OTHER_PORTS_S = 15.0
 
 
 class NewNode(ClusterChange):
-    """See `Arrival`."""
+    """A service that joins a copy's cluster as a new node. This implements `Arrival`."""
 
     def __init__(
         self, system: ComposeSystem, service: str, fault: str, *, like: str | None, port: int | None
@@ -56,7 +56,7 @@ class NewNode(ClusterChange):
         self._peers_state = host.services.baseline_states.get(container_of(self.peer))
 
     def _sort_mounts(self) -> tuple[list[str], list[str]]:
-        """Return the points that get new volumes, and those that it shares with other nodes."""
+        """Return the mount points that get new volumes, and those shared with other nodes."""
         disks = self._system.disks
         of_nodes = volumes_in(*disks.nodes().values())
         peers_mounts = disks.nodes().get(container_of(self.peer), {})
@@ -82,14 +82,14 @@ class NewNode(ClusterChange):
 
     @override
     def prepare(self) -> None:
-        """See MemberChange. Compose may have to build or pull the image."""
+        """Create the new node's container. Compose may have to build or pull the image."""
         super().prepare()
         with self._explaining(), waiting_for(f"a container of {self._name}"), DeferredSignals():
             existing = self._copy.by_name().get(self._name)
             self._id = self._create_like(existing.id) if existing else self._create()
 
     def _create_like(self, id: str) -> str:
-        """A new node begins empty, whatever its stopped container has."""
+        """Create a container like the service's stopped one, but with empty volumes."""
         mounts = self._engine.inspect(id, f"{self._name} cannot be inspected").mounts
         points = {mount.destination.rstrip("/") for mount in mounts if mount.is_writable}
         return create_substitute(
@@ -126,7 +126,7 @@ class NewNode(ClusterChange):
     # -- during it ---------------------------------------------------------------------------------
 
     def perform(self) -> None:
-        """See MemberChange."""
+        """Start the new node, and add it to the description and to its store."""
         name, services = self._name, self._services
         with self._explaining(), DeferredSignals():
             services.admit(name, self._id)
@@ -147,7 +147,10 @@ class NewNode(ClusterChange):
                 store.use([*store.containers, name], settings)
 
     def is_starting(self) -> bool:
-        """See Arrival. Raises InvalidTrial if it only listens where its driver does not look."""
+        """Return whether the new node runs, but does not listen yet.
+
+        Raises InvalidTrial if it only listens where its driver does not look.
+        """
         name, services = self._name, self._services
         if not services.running(name):
             return False
@@ -167,14 +170,14 @@ class NewNode(ClusterChange):
         return True
 
     def await_start(self) -> None:
-        """See Arrival."""
+        """Wait until the new node listens, for as long as a node may take to start."""
         timeout_s = self._services.start_timeout_s
         with waiting_for(f"{self._name} to listen", timeout_s):
             LIVE.wait_until(lambda: not self.is_starting(), timeout_s, every_s=START_POLL_S)
 
     @contextmanager
     def cut_off(self, *, from_test: bool) -> Iterator[None]:
-        """See Arrival."""
+        """Cut the new node off from all others during a block, with `from_test` from any host."""
         node = self._host.node_of(self._name)
         with self._explaining():
             others = set(self._host.require_attachment().sidecars.book.services) - {node}
@@ -185,7 +188,7 @@ class NewNode(ClusterChange):
                 yield
 
     def search_volumes(self, pattern: str, *, shared: bool) -> set[str]:
-        """See Arrival."""
+        """Return a pattern's matches in the new node's own volumes, or in its shared ones."""
         details = self._services.details
         others = (details[name] for name in self._services.names if name != self._name)
         in_common = {volume for container in others for volume in container.volumes}

@@ -20,6 +20,6 @@ class ClusterChange:
         self._explaining = partial(explaining, fault)
 
     def prepare(self) -> None:
-        """Note that no later test may use this copy."""
+        """Prepare for new containers, after which no later test may use this copy."""
         with self._explaining():
             self._system.disks.prepare_new_containers()

@@ -23,7 +23,7 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 @dataclass(frozen=True)
 class ContainerMaintenance(Maintenance):
-    """See `Maintenance`."""
+    """The maintenance operations on the containers of a compose file."""
 
     system: ComposeSystem
 

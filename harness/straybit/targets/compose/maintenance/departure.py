@@ -14,7 +14,7 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Departure(ClusterChange):
-    """See `MemberChange`."""
+    """A node that leaves a copy's cluster for good. This implements `MemberChange`."""
 
     def __init__(self, system: ComposeSystem, node: str, fault: str) -> None:
         super().__init__(system, fault)
@@ -30,14 +30,14 @@ class Departure(ClusterChange):
 
     @override
     def prepare(self) -> None:
-        """See MemberChange. From now on, the test's commands may make the node exit."""
+        """Prepare the departure. From now on, the test's commands may make the node exit."""
         super().prepare()
         services = self._services
         services.leaving.add(self._name)
         services.baseline_states.pop(self._name, None)
 
     def perform(self) -> None:
-        """See MemberChange."""
+        """Stop the node, and remove it from the tested containers and from its store."""
         services = self._services
         gone = services.with_guests([self._name])
         with self._explaining(), DeferredSignals():

@@ -13,7 +13,7 @@ from straybit.targets.compose.description.description import Description
 def with_service(
     description: Description, service: str, *, like: str, port: int | None
 ) -> Description:
-    """Describe a new service like another, apart from its `traffic`."""
+    """Return a description in which a new service is like another, except for `traffic`."""
 
     def extended(services: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(dict.fromkeys([*services, service])) if like in services else services

@@ -16,7 +16,7 @@ from straybit.targets.compose.containers.succession import signal_number
 
 @dataclass(frozen=True, kw_only=True)
 class Stop(Examiner):
-    """A node that got the signal `sent`, and exited with a `status` as in `Exit`."""
+    """The clean stop of a node, which got the signal `sent`, and exited with `status`."""
 
     node: str
     sent: str
@@ -26,7 +26,7 @@ class Stop(Examiner):
 
     @classmethod
     def of(cls, containers: ComposeContainers, name: str, node: str) -> Stop:
-        """Return that of a container which has just stopped."""
+        """Return the stop of a container that has just exited."""
         exit = containers.ended(name)
         return cls(
             node=node,
@@ -41,7 +41,7 @@ class Stop(Examiner):
         return self.status == -signal.SIGKILL and signal_number(self.sent) != signal.SIGKILL
 
     def describe(self) -> str:
-        """Return a line if its server was killed, or else an empty string."""
+        """Return a line if the stop ended with the server being killed, or an empty string."""
         diagnosis = self.diagnose()
         advice = "Check its `stop_signal` and `stop_grace_period`"
         if diagnosis and diagnosis.remedy:

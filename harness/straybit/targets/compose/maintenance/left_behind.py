@@ -82,7 +82,10 @@ class _OldContainer:
         )
 
     def _folders_in_volumes(self) -> Iterator[DataFolder]:
-        """Of a store that straybit does not know, only the workload's data can be recognised."""
+        """Yield the data folders in the old container's volumes.
+
+        In a store that straybit does not know, only the workload's data can be recognised.
+        """
         mounts = mounts_of(self.details)
         if pattern := folder_pattern(self.services.known_store(self.name)):
             for path in self.agent.ask(FindPaths(mounts, pattern), list[str]):

@@ -9,7 +9,7 @@ from straybit.targets.compose.description.links import Model
 
 
 class StartOrder:
-    """Follows the `depends_on` of the `services`, and otherwise the order of the `names`."""
+    """The order of containers by their `depends_on`, and otherwise by their `names`."""
 
     def __init__(self, names: Sequence[str], services: Mapping[str, Model]) -> None:
         self._names = names

@@ -18,7 +18,7 @@ from straybit.waiting import waiting_for
 
 
 class ContainerRecreation(Substitution):
-    """See `Recreation`."""
+    """New containers that replace some nodes at once. This implements `Recreation`."""
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], fault: str) -> None:
         super().__init__(system, nodes, fault)
@@ -32,7 +32,7 @@ class ContainerRecreation(Substitution):
         return StartOrder(names, self._services.application.model["services"])
 
     def stop(self) -> None:
-        """See Recreation."""
+        """Create the new containers, and stop the old ones in compose's order."""
         services = self._services
         with self._explaining():
             for name in self._names:
@@ -41,7 +41,7 @@ class ContainerRecreation(Substitution):
                 stop_gracefully(services, names)
 
     def start(self) -> None:
-        """See Recreation."""
+        """Start the new containers in compose's order, unless that has happened."""
         if not self._staged:
             return
         with self._explaining():
@@ -56,7 +56,10 @@ class ContainerRecreation(Substitution):
                 self._services.start(name)
 
     def _await_healthcheck(self, name: str) -> None:
-        """Unlike compose, this goes on after a failure, which the trial's probes then judge."""
+        """Wait until a container's `healthcheck` has a result.
+
+        Unlike compose, this goes on after a failure, which the trial's probes then judge.
+        """
         timeout_s = self._services.start_timeout_s
         with waiting_for(f"the `healthcheck` of {name}", timeout_s):
             LIVE.wait_until(partial(self._is_settled, name), timeout_s, every_s=START_POLL_S)

@@ -63,7 +63,10 @@ def _short_id(container: Reply) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class MountChanges:
-    """The points that get a new volume, and those that get no mount unless the image has one."""
+    """The mount points that differ in a new container.
+
+    The `emptied` ones get a new volume. The `dropped` ones get no mount unless the image has one.
+    """
 
     emptied: Collection[str] = ()
     dropped: Collection[str] = ()
@@ -72,9 +75,10 @@ class MountChanges:
 def changes_of_upgrade(
     container: ContainerDetails, service: Model, *, old_image: Reply, new_image: Reply
 ) -> MountChanges:
-    """Compose hands on an anonymous volume only if the service or the new image declares it.
+    """Return the mounts that a container loses when compose gives it a new image.
 
-    One that the old image lacks as well is from `add_volumes`, and so has nothing to hand on.
+    Compose hands on an anonymous volume only if the service or the new image declares it. One that
+    the old image lacks as well is from `add_volumes`, and so has nothing to hand on.
     """
     in_old_image = _volumes_of(old_image)
     dropped = _anonymous_points(container, service).difference(_sources_of(service))
@@ -84,14 +88,20 @@ def changes_of_upgrade(
 
 
 def changes_of_down(container: ContainerDetails, service: Model) -> MountChanges:
-    """After `docker compose down`, no container is left to hand on an anonymous volume."""
+    """Return the mounts that a container loses after `docker compose down` and `up`.
+
+    No container is left then to hand on an anonymous volume.
+    """
     anonymous = _anonymous_points(container, service)
     declared = anonymous.intersection(_sources_of(service))
     return MountChanges(emptied=declared, dropped=anonymous - declared)
 
 
 def _anonymous_points(container: ContainerDetails, service: Model) -> set[str]:
-    """A compose file may name a volume that once was anonymous."""
+    """Return the mount points of a container's anonymous volumes.
+
+    One that the compose file names does not count, even if it once was anonymous.
+    """
     mounts = [mount for mount in container.mounts if ANONYMOUS_NAME.fullmatch(mount.name)]
     named = {point for point, source in _sources_of(service).items() if source}
     return {mount.destination.rstrip("/") for mount in mounts} - named
@@ -129,7 +139,10 @@ def host_config(container: Reply, changes: MountChanges) -> dict[str, Any]:
 
 
 def endpoints(container: Reply, service: Model) -> dict[str, dict[str, Any]]:
-    """Return its place in each network. Compose would give a new container the same name."""
+    """Return a container's settings in each network, for the one that replaces it.
+
+    The old name becomes an alias, since compose would give a new container the same name.
+    """
     entries = filter(None, [service, *(service.get("networks") or {}).values()])
     chosen_macs = {entry["mac_address"].lower() for entry in entries if entry.get("mac_address")}
     places = {}

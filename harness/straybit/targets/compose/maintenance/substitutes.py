@@ -63,7 +63,10 @@ def inspect_image(engine: Engine, image: str) -> Reply:
 
 
 def copy_file(source: str, target: str, path: str, api: APIClient) -> None:
-    """Copy a file between containers. With its whole path in the archive, it gets its folders."""
+    """Copy a file between containers, and create its folders.
+
+    With its whole path in the archive, it gets its folders.
+    """
     chunks, _ = api.get_archive(source, path)
     packed = io.BytesIO()
     with (

@@ -66,7 +66,7 @@ class Substitution(ClusterChange, Examiner):
 
     @cached_property
     def _diagnosis(self) -> Cause | None:
-        """The faults of all nodes share one search."""
+        """The cause of missing data, which is searched for once for the faults of all nodes."""
         with suppress(BackendError):  # advice must not change a verdict
             left_behind = find_left_behind(self._services, self._system.disks, self._replaced)
             return diagnose(left_behind, self._system.backend.edits)

@@ -15,7 +15,7 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Upgrade(Substitution):
-    """See `ImageChange`."""
+    """New containers on another image, one node at a time. This implements `ImageChange`."""
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], image: str, fault: str) -> None:
         super().__init__(system, nodes, fault)
@@ -24,7 +24,10 @@ class Upgrade(Substitution):
         self._image = image
 
     def stage(self, node: str) -> bool:
-        """See ImageChange."""
+        """Create a node's new container while the old one runs.
+
+        Return whether the image differs.
+        """
         name = container_of(node)
         old = self._services.details[name]
         with self._explaining():
@@ -38,7 +41,7 @@ class Upgrade(Substitution):
         return bool(old.image != self._new_image["Id"])
 
     def start(self, node: str) -> None:
-        """See ImageChange."""
+        """Start a stopped node in its new container."""
         name = container_of(node)
         with self._explaining(), DeferredSignals():
             self._switch(name)

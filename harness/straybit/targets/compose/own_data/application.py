@@ -62,7 +62,7 @@ class ApplicationData:
 
     @contextmanager
     def sparing(self, paths: Mapping[str, Sequence[str]]) -> Iterator[None]:
-        """Leave these paths of each container out during the block, as if they were `exempt`."""
+        """Exempt these paths of each container from the comparison during the block."""
         self._spared = paths
         try:
             yield
@@ -72,7 +72,10 @@ class ApplicationData:
     def take_censuses(
         self, names: Sequence[str], *, study: Study = lambda _name, _reader, census: census
     ) -> dict[str, Census | str]:
-        """Return that of each container, or why it has none. A shared volume is in the first."""
+        """Return the census of each container, or why it has none.
+
+        A shared volume is in the census of the first container that has it.
+        """
         services = self._services
         results: dict[str, Census | str] = {}
 
@@ -100,7 +103,10 @@ class ApplicationData:
         return {name: results[name] for name in names}
 
     def open_reader(self, name: str) -> AbstractContextManager[FileReader]:
-        """Return what reads the files of a running container. Raises BackendError."""
+        """Return a context manager with a reader of a running container's files.
+
+        Raises BackendError.
+        """
         return reading_files(self._services, name, self._services.inspect(name), self._image)
 
     def _databases_in(self, name: str, census: Census) -> Iterator[SqliteFile]:
@@ -108,7 +114,10 @@ class ApplicationData:
             yield self._databases.setdefault((name, path), SqliteFile(self._services, name, path))
 
     def learn(self) -> None:
-        """Read all before the baseline runs, which then show what changes by itself."""
+        """Read all files and databases before the baseline runs.
+
+        Those runs then show what changes by itself.
+        """
         if not self._services.description.own_data:
             return
         results = self.take_censuses(self._names)
@@ -124,7 +133,10 @@ class ApplicationData:
                 store.data.new_witness = partial(StoreWitness, traffic)
 
     def watch(self) -> list[DataWatch]:
-        """Read all before a trial. The files come last, since their watch may restart a service."""
+        """Read all files and databases before a trial, and return their watches.
+
+        The files come last, since their watch may restart a service.
+        """
         if not (names := self._names):
             return []
         databases: list[DataWatch] = []
@@ -159,7 +171,7 @@ class ApplicationData:
         )
 
     def _take_census_again(self, name: str) -> Census | str:
-        """It has the volumes that are shared with others, too."""
+        """Take a new census of one container, including the volumes that it shares."""
         return self.take_censuses([name])[name]
 
     def _read_rows(self) -> Iterator[str]:

@@ -15,11 +15,14 @@ from straybit_faults.disk.census_protocol import FileStatus
 from straybit_faults.disk.conventions import Conventions
 
 LAYER = ""
-"""Stands for the mount point of the container's own files."""
+"""The mount point that stands for the container's own layer."""
 MAX_HASHED_FILES = 2_000
 MAX_HASHED_BYTES = 100 * 10**6
 MAX_HASHED_BYTES_AT_RISK = 500 * 10**6
-"""Of the files that no volume keeps. Their bytes show whether a new container makes them again."""
+"""The most bytes that are hashed of the files that no volume keeps.
+
+Their bytes show whether a new container makes them again.
+"""
 
 _BESIDE_DATABASE = ("", "-wal", "-shm", "-journal")
 _GENERATED_NAME = re.compile(r"[^/]{1,2}|[\d_-]+|[\da-f-]{8,}|[\dA-Z]{26}")
@@ -28,7 +31,7 @@ _GENERATED_NAME = re.compile(r"[^/]{1,2}|[\d_-]+|[\da-f-]{8,}|[\dA-Z]{26}")
 
 @dataclass(frozen=True)
 class Storage:
-    """What is at a mount point. When its `identity` changes, its files are gone."""
+    """The storage at a mount point. When its `identity` changes, its files are gone."""
 
     place: Place
     identity: str
@@ -36,7 +39,10 @@ class Storage:
 
 @dataclass(frozen=True, kw_only=True)
 class Census:
-    """`storages` are by mount point. `started` is a Unix time in nanoseconds, like `written`."""
+    """A listing of one container's files at one moment.
+
+    `storages` are by mount point. `started` is a Unix time in nanoseconds, like `written`.
+    """
 
     storages: Mapping[str, Storage]
     all_files: Mapping[str, FileStatus]
@@ -51,7 +57,7 @@ class Census:
 
     @cached_property
     def files(self) -> dict[str, FileStatus]:
-        """Those that are no part of a database."""
+        """The files that are not part of an SQLite database."""
         parts = {path + ending for path in self.databases for ending in _BESIDE_DATABASE}
         return {path: status for path, status in self.all_files.items() if path not in parts}
 
@@ -65,15 +71,15 @@ class Census:
         return self._points[folder]
 
     def place_of(self, path: str) -> Place:
-        """Return the kind of its storage."""
+        """Return the kind of storage that holds a file."""
         return self.storages[self.point_of(path)].place
 
     def has_size(self, path: str, size: int) -> bool:
-        """Return whether it has a file of this path and size."""
+        """Return whether the census has a file of this path and size."""
         return path in self.files and self.files[path].size == size
 
     def collection_of(self, path: str) -> str:
-        """Return the folder of a file, or the one above the first folder with a generated name."""
+        """Return a file's collection: its folder, or the one above any generated folder name."""
         collection = point = self.point_of(path)
         for name in path.removeprefix(point).split("/")[1:-1]:
             if _GENERATED_NAME.fullmatch(name):
@@ -104,12 +110,15 @@ class Census:
         return set(map(self.collection_of, gone)) & later.collections
 
     def size_of_database(self, path: str) -> int:
-        """Return its bytes, with those of its log."""
+        """Return the size of an SQLite database in bytes, including its log."""
         parts = filter(None, (self.all_files.get(path + one) for one in _BESIDE_DATABASE))
         return sum(status.size for status in parts)
 
     def last_write_to_database(self, path: str) -> int:
-        """Return when it was last written. With a write-ahead log, a reader writes, too."""
+        """Return when an SQLite database was last written.
+
+        With a write-ahead log, a reader writes, too.
+        """
         parts = filter(None, (self.all_files.get(path + one) for one in _BESIDE_DATABASE))
         return max((status.written for status in parts), default=0)
 

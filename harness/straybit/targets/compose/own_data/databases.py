@@ -40,7 +40,10 @@ _NO_TRAFFIC = "it cannot see the statements that go to SQLite"
 
 
 class SqliteFile:
-    """A database in the container `name`. It learns what its tables lose without a fault."""
+    """An SQLite database in the container `name`.
+
+    It learns what its tables lose without a fault.
+    """
 
     def __init__(self, services: ComposeServices, name: str, path: str) -> None:
         self.services = services
@@ -50,11 +53,11 @@ class SqliteFile:
         self._last = SqliteContents()
 
     def dataset(self, table: str) -> Dataset:
-        """Return a table with its name for `exempt`."""
+        """Return one of the database's tables as a dataset, with its name for `exempt`."""
         return Dataset("table", f"{self.path}:{table}")
 
     def read(self, details: ContainerDetails, like: SqliteContents | None = None) -> SqliteContents:
-        """Read it in some container of its service. Raises OSError."""
+        """Read the database in a container of its service. Raises OSError."""
         settings = self.services.description.own_data[service_of(self.name)]
         try:
             image = read_sqlite(self.services.application.engine, details, self.path)
@@ -70,7 +73,10 @@ class SqliteFile:
         return read_file(services.application.engine, services.inspect(self.name), path)[1]
 
     def read_at_rest(self) -> SqliteContents:
-        """Read it without a fault. Raises OSError and BackendError."""
+        """Read the database without a fault, and learn what its tables lose by themselves.
+
+        Raises OSError and BackendError.
+        """
         earlier, self._last = self._last, self.read(self.services.inspect(self.name))
         if earlier.max_rows == self._last.max_rows:
             for table in earlier.tables.keys() & self._last.tables.keys():
@@ -80,7 +86,10 @@ class SqliteFile:
         return self._last
 
     def read_before_trial(self) -> SqliteContents:
-        """Read it twice, so that a queue shows as one. Raises OSError and BackendError."""
+        """Read the database twice, so that a table that is a queue shows as one.
+
+        Raises OSError and BackendError.
+        """
         try:
             first = self.read_at_rest()
             LIVE.pause(max(0.0, first.at + REST_S - LIVE.now()))
@@ -89,7 +98,7 @@ class SqliteFile:
             self._last = SqliteContents()  # a fault follows
 
     def reading(self, contents: SqliteContents, table: str) -> Reading:
-        """Return one of its tables."""
+        """Return the reading of one table from a database's contents."""
         if table in contents.tables:
             return Reading(contents.at, parts={self.name: {UNSHARDED: contents.tables[table]}})
         if table in contents.unread:
@@ -98,7 +107,7 @@ class SqliteFile:
 
 
 class DatabaseWatch:
-    """Reads a file of a `census` at once. See `DataWatch`."""
+    """A `DataWatch` of one SQLite file in a `census`, which it reads at once."""
 
     def __init__(self, file: SqliteFile, census: Census) -> None:
         self._file = file
@@ -123,7 +132,7 @@ class DatabaseWatch:
         self._log_watch: LogWatch | None = None
 
     def keep_resting(self) -> None:
-        """See `DataWatch`."""
+        """Read the database again at a disaster, so that only unchanged rows are expected."""
         try:
             details = self._services.inspect(self._file.name)
             self._at_disaster = self._file.read(details, self._before)
@@ -140,7 +149,7 @@ class DatabaseWatch:
         return None
 
     def inspect_empty(self) -> int:
-        """See `DataWatch`. Only a store is started before its restore."""
+        """Return 0, since only a store is started before its restore."""
         return 0
 
     def _start_comparisons(self) -> None:
@@ -157,7 +166,7 @@ class DatabaseWatch:
             self._comparisons[table] = comparison
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """See `DataWatch`."""
+        """Read the database again, and return how its tables differ from before the trial."""
         if only is None:
             self._start_comparisons()
         started: tuple[str, ...] = ()

@@ -28,7 +28,10 @@ SAME_BYTES = "a new container makes the same bytes again"
 
 @dataclass(frozen=True, kw_only=True)
 class Ruling:
-    """At most one of its phrases is set; see `FolderChange`. Without any, nothing was lost."""
+    """The ruling on a lost file: harm, disposable, or unknown.
+
+    At most one of its phrases is set; see `FolderChange`. Without any, nothing was lost.
+    """
 
     evidence: str = ""
     disposable: str = ""
@@ -48,7 +51,7 @@ class RestartTrace:
     weeded: Collection[str] = ()
     """The collections that have lost some files, and have others."""
     why_blind: str = ""
-    """Why it could not show reads."""
+    """Why the restart could not show which files were read."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +63,10 @@ class Question:
 
 @dataclass(frozen=True, kw_only=True)
 class Disposal:
-    """The rules for one container. `list_now` returns its census after the trial."""
+    """The rules that decide whether the lost files of one container are harm.
+
+    `list_now` returns its census after the trial.
+    """
 
     before: FilesBefore
     after: Aftermath
@@ -72,7 +78,7 @@ class Disposal:
         return self.before.find_fates(self.after)
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
-        """Return the ruling on one file, or without a `trace` maybe a question."""
+        """Return the ruling on one lost file, or a question if that needs a restart's `trace`."""
         if fate is FileFate.REPRODUCED:
             convention = self._conventions.why_disposable(path)
             return Ruling(disposable=convention or SAME_BYTES)
@@ -100,7 +106,7 @@ class Disposal:
     # -- the trial has taken its storage away ------------------------------------------------------
 
     def _rule_on_rebuilt(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """The application has made a file of that name again, with other bytes."""
+        """Rule on a file that the application has made again, with other bytes."""
         if self.before.census.place_of(path) is Place.TMPFS:
             return Ruling(disposable="each start makes it again in a tmpfs")
         if trace is None:
@@ -130,7 +136,10 @@ class Disposal:
         return self.before.is_restored and self.before.census.point_of(path) in self._restored
 
     def _rule_on_written(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """A start that writes a file only when it is missing shows that the restore lacked it."""
+        """Rule on a file that the application has written after a restore.
+
+        A start that writes a file only when it is missing shows that the restore lacked it.
+        """
         if self._conventions.why_disposable(path):
             return Ruling()
         if trace is None:
@@ -175,7 +184,10 @@ class Disposal:
         return self.before.census.files[path] in self._arrivals
 
     def _is_tidied_at_each_start(self, collection: str) -> bool:
-        """Without a crash, only the application can have deleted some of its files."""
+        """Return whether the application deletes some files of a collection when it starts.
+
+        Without a crash, only the application can have deleted them.
+        """
         return not self.after.had_crash and collection in self._with_old_files
 
     @cached_property
@@ -193,7 +205,7 @@ class Disposal:
 
     @cached_property
     def _arrivals(self) -> set[FileStatus]:
-        """A rename keeps the size and the time of a file."""
+        """The sizes and times of the new and changed files, by which a rename is recognised."""
         return set(self._changed.values())
 
     @cached_property

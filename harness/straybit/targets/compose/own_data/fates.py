@@ -12,9 +12,10 @@ from straybit_faults.disk.census_protocol import FileStatus
 
 @dataclass(frozen=True, kw_only=True)
 class Aftermath:
-    """The `files` of a census, after a trial that `began` then. `discarded` are mount points.
+    """The state of a census's files after a trial.
 
-    `started` is when the container last did.
+    The trial `began`, and the container last `started`, at these times. `discarded` are the mount
+    points whose storage is gone.
     """
 
     files: Mapping[str, FileStatus | None]
@@ -98,7 +99,10 @@ class FilesBefore:
     def _fate_of_successor(
         self, new: FileStatus, after: Aftermath, *, is_same: bool
     ) -> FileFate | None:
-        """A file that the application has not written comes from the restore, or from the image."""
+        """Return the fate of a file that has been replaced after its storage was discarded.
+
+        One that the application has not written comes from the restore, or from the image.
+        """
         if self.is_restored:
             if is_same:
                 return None
@@ -108,5 +112,8 @@ class FilesBefore:
         return FileFate.REBUILT if new.written >= after.began else FileFate.MISSING
 
     def _is_old(self, path: str) -> bool:
-        """Return whether a start has left a file alone. A process may have mapped any other."""
+        """Return whether a file was last written before the container started.
+
+        A process may have mapped any other.
+        """
         return self.census.files[path].written < self.census.started

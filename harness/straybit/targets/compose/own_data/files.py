@@ -37,7 +37,7 @@ MAX_REBUILD_S = 120.0
 """How long straybit waits for a busy new container to make its lost files again."""
 
 NewDisposal = Callable[..., Disposal]
-"""Takes the arguments of `Disposal`."""
+"""A function that takes the arguments of `Disposal`, and returns such rules."""
 
 
 def find_discarded(services: ComposeServices, census: Census, now: ContainerDetails) -> set[str]:
@@ -56,7 +56,10 @@ class Judgement(NamedTuple):
 
 @dataclass(kw_only=True, eq=False)
 class FileWatch:
-    """See `DataWatch`. Without `before`, the files could not be listed, for `why_unread`."""
+    """A `DataWatch` of the files of one container.
+
+    Without `before`, the files could not be listed, and `why_unread` has the reason.
+    """
 
     store: str
     services: ComposeServices
@@ -77,7 +80,7 @@ class FileWatch:
 
     @property
     def experiment(self) -> RestartExperiment:
-        """The restart that shows what its container needs."""
+        """The restart that shows which files the container needs."""
         return RestartExperiment(
             services=self.services,
             name=self.store,
@@ -86,7 +89,7 @@ class FileWatch:
         )
 
     def keep_resting(self) -> None:
-        """See `DataWatch`."""
+        """List the files again at a disaster, and expect only those that have not changed."""
         if self.before is None:
             return
         now = self.take_census()
@@ -96,15 +99,18 @@ class FileWatch:
             self.before, self.why_unread = None, now
 
     def inspect_empty(self) -> int:
-        """See `DataWatch`. Only a store is started before its restore."""
+        """Return 0, since only a store is started before its restore."""
         return 0
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """See `DataWatch`."""
+        """Look at the files again, and return what the container has lost."""
         return self.compare_by(Disposal)
 
     def compare_by(self, new_disposal: NewDisposal, *, now: Census | None = None) -> OwnDataCheck:
-        """Compare by other rules. `now` is a census of the container's present mounts."""
+        """Compare the files by the rules of `new_disposal`.
+
+        `now` is a census of the container's present mounts.
+        """
         files = FileCheck(why_unread=self.why_unread)
         omissions: tuple[str, ...] = ()
         if (before := self.before) is not None:
@@ -171,7 +177,10 @@ class FileWatch:
     def _look_until_settled(
         self, look: Callable[[], Disposal], reader: FileReader
     ) -> tuple[Disposal, dict[str, FileFate]]:
-        """A new container may still be making its files when it begins to answer."""
+        """Look at the files until no more come back, and return the rules and the fates.
+
+        A new container may still be making its files when it begins to answer.
+        """
         deadline = LIVE.now() + MAX_REBUILD_S
         while True:
             disposal = look()
@@ -220,7 +229,10 @@ class FileWatch:
     def _restart(
         self, now: Census, questions: Iterable[Question], after: Aftermath
     ) -> RestartTrace:
-        """A container that the trial has left running has not deleted anything at a start."""
+        """Restart the container to answer the questions, and return what that shows.
+
+        One that the trial has left running has not deleted anything at a start, and is left alone.
+        """
         if after.started < after.began:
             return RestartTrace()
         return self.experiment.run(now, {path for one in questions for path in one.watched})

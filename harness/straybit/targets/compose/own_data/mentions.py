@@ -9,13 +9,16 @@ from urllib.parse import unquote
 
 MIN_NAME_LENGTH = 4
 MIN_ID_LENGTH = 16
-"""A name of this length, with a digit or in mixed case, is nothing that a text has by chance."""
+"""The length from which a name with a digit or mixed case is in no text by chance."""
 
 _WORD = re.compile(r"""[^\s"'<>()\[\]{}=,;:?&#|]+""")
 
 
 class FileNames:
-    """The ways in which a text may name some `paths`. A name that `others` have, too, is none."""
+    """The names by which a text may refer to some `paths`.
+
+    A name that one of the `others` has, too, does not count.
+    """
 
     def __init__(self, paths: Collection[str], others: Iterable[str]) -> None:
         self._paths = defaultdict(list)
@@ -37,13 +40,16 @@ def _names_of(path: str) -> set[str]:
 
 
 def _endings(path: str) -> list[str]:
-    """Return the last part, and the last two."""
+    """Return the last part of a path, and its last two parts."""
     parts = path.rsplit("/", 2)
     return [parts[-1], "/".join(parts[-2:])] if len(parts) > 1 else parts
 
 
 def _is_telling(name: str) -> bool:
-    """A row may have a plain word or a number for any reason."""
+    """Return whether a name is distinctive enough to identify a file.
+
+    A row may have a plain word or a number for any reason.
+    """
     return len(name) >= MIN_NAME_LENGTH and not (name.isdigit() or name.isalpha())
 
 
@@ -53,14 +59,20 @@ def _is_id(text: str) -> bool:
 
 
 def _ids_in(path: str) -> Iterator[str]:
-    """An id may lack the extension, name the folder, or have its start split into folders."""
+    """Return the ids by which a row may refer to a file.
+
+    An id may lack the extension, name the folder, or have its start split into folders.
+    """
     *folders, name = path.split("/")[-3:]
     stem = name.partition(".")[0]
     return filter(_is_id, {stem, *folders[-1:], "".join([*folders, stem])})
 
 
 def _mentions_in(text: str) -> Iterator[str]:
-    """Within a longer text, a plain word is no name of a file."""
+    """Yield the parts of a text that may be names of files.
+
+    Within a longer text, a plain word is not one.
+    """
     yield from _endings(text)
     for word in _WORD.findall(text.replace("\\/", "/")):
         if "." in word or "/" in word or _is_id(word):

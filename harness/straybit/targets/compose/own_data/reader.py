@@ -25,20 +25,20 @@ from straybit_faults.disk.census_protocol import FileList, FileStatus, FileTimes
 
 MAX_FILES = 1_000_000
 MAX_DATABASES = 20
-"""Of one container. Any others are compared as plain files."""
+"""The most SQLite databases of one container. Any others are compared as plain files."""
 SETTLE_S = 5.0
 """How long a database is read again and again, until it is the same twice."""
 
 
 class FileReader:
-    """For one start of a container. Methods raise BackendError."""
+    """A reader of the files of one start of a container. Methods raise BackendError."""
 
     def __init__(self, agent: AgentProcess, details: ContainerDetails) -> None:
         self._agent = agent
         self._details = details
 
     def take_census(self, storages: Mapping[str, Storage], exempt: Sequence[str]) -> Census:
-        """List its files in these storages."""
+        """List the container's files in these storages."""
         points = tuple(point for point in storages if point != LAYER)
         request = protocol.ListFiles(points, self._details.created_unix, tuple(exempt), MAX_FILES)
         listed = self._agent.ask(request, FileList)
@@ -61,7 +61,7 @@ class FileReader:
         return replace(census, digests=self.hash(choose_hashed(census)))
 
     def inspect(self, paths: Collection[str]) -> dict[str, FileStatus | None]:
-        """Return None for those that are missing."""
+        """Return the status of each path, or None if it is missing."""
         statuses = self._agent.ask(protocol.InspectPaths(list(paths)), list[FileStatus | None])
         return dict(zip(paths, statuses, strict=True))
 
@@ -74,7 +74,7 @@ class FileReader:
         return self._agent.ask(protocol.ExamineFiles(text), dict[str, FileTraits])
 
     def mark_unread(self, paths: Collection[str]) -> dict[str, FileTimes]:
-        """Make the next read of some files show, and return the times that they had.
+        """Reset the access time of some files, so that a read shows, and return their old times.
 
         Leave out those whose file system records no reads.
         """
@@ -85,7 +85,7 @@ class FileReader:
         return self._agent.ask(protocol.ListTimes(list(folders)), dict[str, FileTimes])
 
     def hash(self, paths: Collection[str]) -> dict[str, str | None]:
-        """Return None for those that cannot be read."""
+        """Return the digest of each file, or None if it cannot be read."""
         digests = self._agent.ask(protocol.HashFiles(list(paths)), list[str | None])
         return dict(zip(paths, digests, strict=True))
 
@@ -94,7 +94,10 @@ class FileReader:
 def reading_files(
     services: ComposeServices, name: str, details: ContainerDetails, image: str
 ) -> Iterator[FileReader]:
-    """The agent is among the container's processes, so it only lives for one reading."""
+    """Yield a reader of a running container's files.
+
+    Its agent is among the container's processes, so it only lives for one reading.
+    """
     if details.state.status != "running":
         raise EngineError(f"{name} is not running")
     if services.application.model["services"][service_of(name)].get("pid"):
@@ -108,7 +111,10 @@ def reading_files(
 def list_storages(
     services: ComposeServices, details: ContainerDetails, *, without: Collection[str] = ()
 ) -> dict[str, Storage]:
-    """Return all that a container can write to, `without` some volumes. Raises EngineError."""
+    """Return the storages that a container can write to, `without` some volumes.
+
+    Raises EngineError.
+    """
     in_memory = Storage(Place.TMPFS, f"{details.id} {details.state.started_at}")
     storages = {LAYER: Storage(Place.LAYER, details.id)}
     storages |= {point.rstrip("/"): in_memory for point in details.host_config.tmpfs}

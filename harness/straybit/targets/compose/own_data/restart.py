@@ -34,7 +34,10 @@ MAX_BUSY_S = 60.0
 
 @dataclass(frozen=True, kw_only=True)
 class RestartExperiment:
-    """For the container `name`, whose files `open_reader` reads. Methods raise BackendError."""
+    """An experiment that restarts the container `name`, to see which files it needs.
+
+    Methods raise BackendError.
+    """
 
     services: ComposeServices
     name: str
@@ -42,7 +45,7 @@ class RestartExperiment:
     open_reader: Callable[[], AbstractContextManager[FileReader]]
 
     def run(self, before: Census, watched: Collection[str]) -> RestartTrace:
-        """Restart the container, whose files are those of `before`, unless it does not work."""
+        """Restart a working container, and return what it did with the `watched` files."""
         services, name = self.services, self.name
         if self._find_problems():
             return RestartTrace(why_blind=f"{name} did not work")
@@ -121,7 +124,10 @@ def _trace_of(
     started: int,
     weeded: Collection[str],
 ) -> RestartTrace:
-    """The restart may have renamed a file, so its inode shows whether it was read."""
+    """Return what a restart read and wrote, from the files' times before and after.
+
+    It may have renamed a file, so the inode shows whether that was read.
+    """
     unread = {(dirname(path), one.inode) for path, one in times.items() if one.read == UNREAD}
     written = {path: one for path, one in times.items() if one.written >= started}
     return RestartTrace(

@@ -22,7 +22,7 @@ from straybit_faults.wire import Direction
 MAX_WIPES = 5_000
 MAX_WORDS = 200_000
 OVERLAP_BYTES = 4_096
-"""A statement may arrive in pieces."""
+"""How many bytes of a request are kept, since a statement may arrive in pieces."""
 
 _VERBS = {
     Edits(removed=MANY): re.compile(rb"(?i)(?:DELETE|TRUNCATE|REPLACE|MERGE)\b"),
@@ -51,14 +51,17 @@ class SeenWipe(NamedTuple):
     name: str
 
     def hits(self, dataset: Dataset) -> bool:
-        """Return whether it names a table, or what that is in."""
+        """Return whether this statement names a table, or its schema or database."""
         path = [part.lower() for part in dataset.path]
         is_around = self.verb in ("DROP SCHEMA", "DROP DATABASE")
         return self.name.lower() in (path[:-1] if is_around else path[-1:])
 
 
 class StatementLog:
-    """The requests to one store. `blind_at` has the last time at which each reason hid some."""
+    """A log of the SQL requests to one store that could remove or change rows.
+
+    `blind_at` has the last time at which each reason hid some.
+    """
 
     def __init__(self) -> None:
         self.wipes: deque[SeenWipe] = deque(maxlen=MAX_WIPES)
@@ -68,7 +71,7 @@ class StatementLog:
         self._tails: dict[tuple[str, int], bytes] = {}
 
     def add(self, events: Iterable[TrafficEvent]) -> None:
-        """Take the traffic since the last call."""
+        """Add the requests in the traffic since the last call."""
         for event in events:
             key = event.proxy, event.connection
             if event.event == "open":

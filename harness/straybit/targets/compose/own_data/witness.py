@@ -34,7 +34,7 @@ class StoreTraffic:
         self._servers = {*store.settings.nodes, *store.settings.proxies}
         self._next_event = 0
         self.wipes_of_starts: set[SeenWipe] = set()
-        """Those that a service has sent in a trial in which it had started."""
+        """The wipes that a service has sent during a trial in which it had started."""
 
     def _is_own(self, link: str) -> bool:
         caller, callee = link_ends(link)
@@ -81,7 +81,10 @@ class StoreTraffic:
 
 
 class StoreWitness:
-    """See `Witness`. It is made just before a trial. Raises ProxyError and BackendError."""
+    """A witness of the application's requests to one store during a trial.
+
+    Create it just before the trial. It implements `Witness`. Raises ProxyError and BackendError.
+    """
 
     def __init__(self, traffic: StoreTraffic) -> None:
         traffic.record()
@@ -98,7 +101,7 @@ class StoreWitness:
         self._routine = [wipe for wipe, count in counts.items() if count > 1]
 
     def look(self) -> ApplicationActivity:
-        """See `Witness`."""
+        """Read the latest requests, and return what has started, and why any may be unseen."""
         self._traffic.read()
         self._started = find_started(self._traffic.services, self._began_unix)
         self._traffic.wipes_of_starts.update(filter(self._is_of_start, self._log.wipes))
@@ -110,30 +113,33 @@ class StoreWitness:
         return wipe.at >= self._began and wipe.caller in self._started
 
     def find_wipe(self, dataset: Dataset) -> Wipe | None:
-        """See `Witness`. The first counts, since a pooler only passes it on."""
+        """Return the statement with which a service emptied a dataset at its start, if any.
+
+        The first one counts, since a pooler only passes it on.
+        """
         for wipe in () if self.is_wiped_routinely(dataset) else self._log.wipes:
             if self._is_of_start(wipe) and wipe.hits(dataset):
                 return Wipe(wipe.caller, f"{wipe.verb} {wipe.name}")
         return None
 
     def is_wiped_routinely(self, dataset: Dataset) -> bool:
-        """See `Witness`."""
+        """Return whether the application also empties a dataset without a start."""
         return any(wipe.hits(dataset) for wipe in self._routine)
 
     def may_change(self, dataset: Dataset) -> bool:
-        """See `Witness`."""
+        """Return whether any request that deletes or updates has named a table."""
         return self._log.may_change(dataset)
 
     def find_edits(self, dataset: Dataset) -> Edits:
-        """See `Witness`."""
+        """Return what the requests that have named a table may have done to it."""
         return self._log.find_edits(dataset)
 
     def find_any_edits(self) -> Edits:
-        """See `Witness`."""
+        """Return what the trial's requests may have done to the rows of other tables."""
         return self._log.find_any_edits(self._began)
 
     def read_original(self, dataset: Dataset) -> Reading:
-        """See `Witness`. It asks only once for each trial."""
+        """Return a few items of a dataset in the original, which is read once for each trial."""
         if dataset.name not in self._originals:
             self._originals[dataset.name] = Reading()
             with suppress(BackendError):

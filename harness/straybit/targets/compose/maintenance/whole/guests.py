@@ -29,7 +29,7 @@ class EarlyGuest:
     owner: str
 
     def diagnose(self) -> Cause:
-        """Return why it stays down."""
+        """Return the cause that explains why this container stays down."""
         return starts.starts_before_owner(
             service_of(self.name),
             service_of(self.owner),
@@ -41,7 +41,7 @@ class EarlyGuest:
 def find_early_guests(
     containers: Mapping[str, ContainerDetails], engine_version: str
 ) -> Iterator[EarlyGuest]:
-    """Yield one for each namespace for which an engine of this version does not wait."""
+    """Yield each container that this engine version starts before its namespace's owner."""
     waits_for_network = not is_older(engine_version, WAITS_FOR_NETWORK_SINCE)
     for name, guest in containers.items():
         config = guest.host_config

@@ -119,7 +119,10 @@ class Inquiry:
         return leftover_file(service, sorted(suspects, key=is_named_for_process, reverse=True))
 
     def _remove_locks(self, name: str, log: str) -> list[str]:
-        """Remove those in its volumes that its log names. Any other file there may be data."""
+        """Remove the lock files in a container's volumes that its log names, and return them.
+
+        Any other file there may be data.
+        """
         disks, mounts = self._system.disks, mounts_of(self._services.details[name])
         if not (volumes := volumes_in(mounts)):
             return []

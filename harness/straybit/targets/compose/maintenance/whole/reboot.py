@@ -37,7 +37,7 @@ class _AllDisks(ContainerDisks):
     """The private disks of a whole copy, which may have none. `halt` kills all its containers."""
 
     why_none = ""
-    """Why the engine allows none, although the copy has volumes."""
+    """Why the engine allows no private disks, although the copy has volumes."""
 
     def _find_mounts(self, containers: Sequence[str]) -> Mapping[str, NodeMounts]:
         mounts = {name: mounts_of(self._services.details[name]) for name in containers}
@@ -65,7 +65,7 @@ class _AllDisks(ContainerDisks):
 
 
 class CopyMachine(Machine):
-    """See `Machine`."""
+    """A reboot of the machine of a whole copy. This implements `Machine`."""
 
     def __init__(self, system: ComposeSystem, fault: str, *, stores_late_s: float) -> None:
         self._copy = system.require_copy(fault)
@@ -128,11 +128,17 @@ class CopyMachine(Machine):
         return self._services.details[name].host_config.restart_policy.is_set
 
     def _is_started(self, name: str) -> bool:
-        """Docker records all that were running as failed, so even `on-failure` starts them."""
+        """Return whether the engine starts a container after the reboot.
+
+        Docker records all that were running as failed, so even `on-failure` starts them.
+        """
         return self._has_policy(name)
 
     def _note_dead_machine(self) -> None:
-        """The test fails for that, and goes on to judge the data after `up`."""
+        """Record the defect that nothing starts by itself after a reboot.
+
+        The test fails for that, and goes on to judge the data after `up`.
+        """
         host = self._host
         if not any(defect.sentence == _DEAD_MACHINE for defect in host.defects):
             cause = starts.no_restart_policy(sorted(set(map(service_of, self._needed))))
@@ -151,7 +157,10 @@ class CopyMachine(Machine):
         self._error = compose.up()
 
     def _start_as_engine(self) -> None:
-        """The engine starts all at once, so any order can happen. This is the worst one."""
+        """Start the containers as the engine would after a boot, in the worst order.
+
+        The engine starts all at once, so any order can happen.
+        """
         services = self._services
         self._early_guests = self._find_early_guests()
         guests = {one for name in services.names for one in services.with_guests([name])[1:]}
@@ -215,7 +224,7 @@ class CopyMachine(Machine):
         return inquiry.run(history)
 
     def quote_log(self) -> str:
-        """Return what has made `up` fail, such as a job."""
+        """Return the failure and the log of the container that made `up` fail, such as a job."""
         return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""
 
 
@@ -227,7 +236,7 @@ class OrderlyMachine(CopyMachine):
         self._stops: dict[str, Stop] = {}
 
     def prepare(self) -> None:
-        """A shutdown needs no private disks."""
+        """Prepare for the shutdown, which needs no private disks."""
         self._system.disks.prepare_new_containers()
 
     @override
@@ -253,7 +262,10 @@ class OrderlyMachine(CopyMachine):
         return next(filter(None, map(Stop.diagnose, stops)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """A missing policy shows after a power failure, too, so `on-failure` comes first."""
+        """Return why a service stayed down, with a clean exit under `on-failure` first.
+
+        A missing policy shows after a power failure, too.
+        """
         if clean := sorted(set(map(service_of, filter(self._has_policy, self._left_down)))):
             return starts.clean_exit_is_final(clean)
         return super().find_obstacle()

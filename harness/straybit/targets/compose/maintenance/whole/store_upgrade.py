@@ -26,9 +26,10 @@ VERSION_TIMEOUT_S = 30.0
 
 
 class StoreUpgrade:
-    """The container `name` of a store, which is about to get the image of a `change`.
+    """A check of how a store's new version treats the data of its old one.
 
-    It looks for the data at once. That and the methods raise BackendError.
+    Create it before the container `name` gets the image of a `change`: it looks for the data at
+    once. That and the methods raise BackendError.
     """
 
     def __init__(
@@ -83,7 +84,10 @@ class StoreUpgrade:
         return folders
 
     def _read_version(self, image: str) -> str:
-        """Ask the program, since a server that refuses its data cannot be asked."""
+        """Return the store's version in an image, from its program's `--version`, or "".
+
+        A server that refuses its data cannot be asked.
+        """
         options = [f"--label={key}={value}" for key, value in self._disks.labels.items()]
         options += ["--rm", "--network=none", "--cap-drop=ALL", f"--entrypoint={self._program}"]
         with suppress(

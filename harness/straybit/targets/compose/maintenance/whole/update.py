@@ -29,13 +29,19 @@ from straybit_faults.flip import FlipIdError
 from straybit_faults.gate.protocol import ListCallers, NoteCallers
 
 MAX_PLACEHOLDERS = 16
-"""For each network. The engine gives out the lowest free address, which need not be the old one."""
+"""The most placeholder containers that occupy addresses in each network.
+
+The engine gives out the lowest free address, which need not be the old one.
+"""
 RECENT_CALL_S = 15.0
-"""A service that has called the old address this shortly before the end still uses it."""
+"""How recently a service must have called the old address to count as still using it."""
 
 
 class ServiceUpdate(ApplicationChange):
-    """See `ApplicationChange`. Raises FlipIdError for a name that is no running service."""
+    """An update of one service, which gives it a new container at another address.
+
+    Raises FlipIdError for a name that is not a running service.
+    """
 
     def __init__(self, system: ComposeSystem, service: str, fault: str) -> None:
         self._copy = system.require_copy(fault)
@@ -75,7 +81,7 @@ class ServiceUpdate(ApplicationChange):
                 self._occupy(network, max(addresses), ports)
 
     def _find_addresses(self) -> dict[str, set[IPv4Address]]:
-        """Return those that the compose file does not fix, by network."""
+        """Return the service's addresses that the compose file does not fix, by network."""
         fixed = set(fixed_addresses(self._copy.model["services"]))
         by_network: dict[str, set[IPv4Address]] = {}
         for name in self._names:
@@ -169,7 +175,7 @@ class ServiceUpdate(ApplicationChange):
         return next(filter(None, map(Stop.diagnose, self._stops)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """Name the services that have reached a placeholder."""
+        """Return a cause that names the services which still call the old address, if any do."""
         callers = sorted(self._callers_of_old(RECENT_CALL_S))
         return calls_old_address(callers, self._service) if callers else None
 

@@ -26,7 +26,10 @@ class SqliteHome(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateChecks:
-    """`accepted` are the names in `accept_gaps`. This class does no I/O."""
+    """A builder of the checks of an update from a comparison of values. It does no I/O.
+
+    `accepted` are the names in `accept_gaps`.
+    """
 
     comparison: ValueComparison
     accepted: tuple[str, ...] = ()

@@ -17,14 +17,17 @@ from straybit.targets.compose.own_data.disposal import Disposal, Question, Resta
 from straybit_faults.disk.conventions import log_of
 
 _ADDED_BY_BUNDLER = re.compile(r"[.-][\da-f]{8,}(?=\.[^/]+$)|\.(gz|br)$")
-"""A hash of the content, and the ending of a compressed copy."""
+"""The parts that a bundler adds to a name: a hash, or the ending of a compressed copy."""
 _ASSET = re.compile(r"\.(m?js|css|map)$")
 _MANIFEST = re.compile(r"staticfiles\.json|\.sprockets-manifest.*\.json|\.?manifest\.json")
 
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateDisposal(Disposal):
-    """`whereabouts` has the most lasting place of each digest after the update."""
+    """The rules that decide whether the files that an update has changed are harm.
+
+    `whereabouts` has the most lasting place of each digest after the update.
+    """
 
     whereabouts: Mapping[str, Place]
 
@@ -53,7 +56,10 @@ class UpdateDisposal(Disposal):
         return self.whereabouts.get(self.before.census.digests.get(path) or "")
 
     def _is_kept_elsewhere(self, path: str) -> bool:
-        """A file from a volume must be in one again. Without a digest, only a rename shows."""
+        """Return whether a file's bytes are now in another place that lasts as long.
+
+        A file from a volume must be in one again. Without a digest, only a rename shows.
+        """
         census = self.before.census
         if not census.digests.get(path):
             return (basename(path), census.files[path].size) in self._arrivals_by_name
@@ -68,7 +74,10 @@ class UpdateDisposal(Disposal):
         return not has_same_size or census.digests.get(path) != self.after.digests.get(path)
 
     def _rule_on_rewritten(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """A file that each start writes may still have lost most of its content."""
+        """Rule on a file into which the update has written other bytes.
+
+        A file that each start writes may still have lost most of its content.
+        """
         old, new = self.before.census.files[path], self.after.files[path]
         is_disposable = log_of(path) or self._conventions.why_disposable(path)
         if is_disposable and not self.must_keep(path):
@@ -103,9 +112,12 @@ class UpdateDisposal(Disposal):
         return {(basename(path), status.size) for path, status in self._changed.items()}
 
     def _was_renamed(self, path: str) -> bool:
-        """Many files may have the same size and time, so a digest is better evidence."""
+        """Return whether a file without a digest was renamed.
+
+        Many files may have the same size and time, so a digest is better evidence.
+        """
         return not self.before.census.digests.get(path) and super()._was_renamed(path)
 
     def _is_tidied_at_each_start(self, collection: str) -> bool:
-        """A migration has deleted them, unless a restart shows otherwise."""
+        """Return False: a migration has deleted the files, unless a restart shows otherwise."""
         return False

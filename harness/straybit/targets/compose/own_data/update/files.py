@@ -15,7 +15,10 @@ from straybit.targets.compose.own_data.reader import FileReader
 from straybit_faults.disk.conventions import Conventions
 
 MAX_HASHED_BYTES = 5 * 10**9
-"""Of one container, the smallest files first. The others are known by their names and sizes."""
+"""The most bytes that are hashed in one container, the smallest files first.
+
+The others are known by their names and sizes.
+"""
 REQUEST_BYTES = 200 * 10**6
 REQUEST_FILES = 10_000
 

@@ -36,12 +36,12 @@ class Newcomer:
 
     @property
     def has_values(self) -> bool:
-        """Whether it is a store of SQL."""
+        """Whether the new service is an SQL store whose values straybit can read."""
         kind = self.store.kind if self.store else ""
         return bool(kind) and issubclass(driver_for(kind), ValueReader)
 
     def add_values(self, inventory: Inventory) -> None:
-        """Add its tables, with the first login that its variables suggest and that works."""
+        """Add the store's tables to an inventory, with the first suggested login that works."""
         reason = "it has no login that straybit knows"
         for node in self._list_nodes():
             connect = partial(_connect, node)

@@ -21,10 +21,13 @@ from straybit.targets.compose.own_data.reader import SETTLE_S
 from straybit.waiting import waiting_for
 
 AddValues = Callable[[Inventory], None]
-"""Adds the tables of one store."""
+"""A function that adds the tables of one store to an inventory."""
 
 _PARTS = ("", "-wal", "-journal")
-"""SQLite completes or undoes a transaction from the last two, as it would in the container."""
+"""The endings of the files of an SQLite database.
+
+SQLite completes or undoes a transaction from the last two, as it would in the container.
+"""
 
 
 @waiting_for("all values of your data to be read")
@@ -66,7 +69,10 @@ def _add_file(inventory: Inventory, services: ComposeServices, database: Databas
 
 
 def _copy_file(services: ComposeServices, database: Database, copy: Path) -> None:
-    """The engine copies the files, so this takes no lock. Nobody may write them meanwhile."""
+    """Copy an SQLite database out of its container, and raise if it changes meanwhile.
+
+    The engine copies the files, so this takes no lock.
+    """
     engine, container_id = services.application.engine, services.inspect_any(database.owner).id
     paths = [database.name + part for part in _PARTS]
     versions = [describe_version(engine, container_id, path) for path in paths]

@@ -47,13 +47,13 @@ MAX_BUSY_S = 60.0
 """How long a migration may keep a working application busy before its data is compared."""
 
 Censuses = Mapping[str, Census | str]
-"""That of each container, or why it has none."""
+"""The census of each container, or why it has none."""
 Study = Callable[[str, FileReader, Census], Census]
-"""Returns the census of the container of a name, with more than its listing."""
+"""A function that adds details, such as digests, to the census of a named container."""
 
 
 class ApplicationFiles(Protocol):
-    """What `ApplicationData` does for an update."""
+    """The part of `ApplicationData` that an update uses."""
 
     def take_censuses(self, names: Sequence[str], *, study: Study) -> Censuses:
         """List the files of some containers."""
@@ -63,7 +63,7 @@ class ApplicationFiles(Protocol):
 
 
 class ApplicationUpdate:
-    """Reads the `stores` and the containers of these `names` at once. See `UpdateWatch`."""
+    """An `UpdateWatch` of the `stores` and of the containers `names`, which it reads at once."""
 
     def __init__(
         self,
@@ -90,7 +90,7 @@ class ApplicationUpdate:
         self._read_at = LIVE.now()
 
     def keep_resting(self) -> None:
-        """See `UpdateWatch`."""
+        """Read the values and pages again before the update, and keep those that are unchanged."""
         LIVE.pause(max(0.0, self._read_at + REST_S - LIVE.now()))
         again = visit_pages(self._services)
         self._pages = {at: text.meet(again[at]) for at, text in self._pages.items() if at in again}
@@ -101,7 +101,7 @@ class ApplicationUpdate:
         self._baseline = Baseline.of(first, second, watched_s=watched_s)
 
     def compare(self, *, has_recovered: bool) -> list[OwnDataCheck]:
-        """See `UpdateWatch`."""
+        """Look for the old values and files everywhere, and return a check for each source."""
         if has_recovered:
             self._await_rest()
         views = list(self._view_pages())  # a first request may create a database
@@ -196,7 +196,10 @@ class ApplicationUpdate:
 
     @waiting_for("the updated application to come to rest", MAX_BUSY_S)
     def _await_rest(self) -> None:
-        """A store is busy while a service waits for one of its statements."""
+        """Wait until the started services and the stores are idle.
+
+        A store is busy while a service waits for one of its statements.
+        """
         deadline = LIVE.now() + MAX_BUSY_S
         watches = self._list_started()
         in_stores = (name for store in self._stores for name in store.containers)

@@ -19,11 +19,14 @@ from straybit_faults.disk import update_protocol as protocol
 from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES
 
 MAX_SAVED_BYTES = 10**9
-"""Every test saves the volumes, and pauses the stores meanwhile. Only a failed one needs that."""
+"""The most data in volumes that is saved for a control run.
+
+Every test saves the volumes, and pauses the stores meanwhile. Only a failed one needs that.
+"""
 POLL_S = 0.3
 
 _PRIORITY = ("--cap-add=SYS_NICE", "--cpu-shares=262144")
-"""The agent must be quicker than the next commit of SQLite."""
+"""The options that give the agent priority: it must be quicker than SQLite's next commit."""
 
 
 def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentProcess:
@@ -38,7 +41,10 @@ def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentPro
 
 
 class Control:
-    """Saves the volumes at once. Create it before the first `up`. Methods raise BackendError."""
+    """A control run of the update without a kill, on volumes that are saved at once.
+
+    Create it before the first `up`. Methods raise BackendError.
+    """
 
     def __init__(
         self,
@@ -62,7 +68,10 @@ class Control:
             self._is_saved = True
 
     def _save(self) -> None:
-        """After a pause, a container is unhealthy until its next check, which would fail `up`."""
+        """Pause the containers, save their volumes, and wait until they are healthy again.
+
+        After a pause, a container is unhealthy until its next check, which would fail `up`.
+        """
         containers = self._containers
         holders = [name for name in containers.names if containers.details[name].volumes]
         running = list(filter(containers.running, holders))

@@ -11,12 +11,15 @@ from straybit.causes.records import Cause
 from straybit.chaos.checkers.messages.wording import count_of
 
 STEPS = (1, 2, 3, 5, 10, 30)
-"""How many commits each start may make. Most migrations that cannot resume fail at the first."""
+"""How many commits each successive start may make before its kill.
+
+Most migrations that cannot resume fail at the first.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class KillPoint:
-    """A start is killed before its first change after so many `commits`.
+    """The point at which to kill a start: before its first change after so many `commits`.
 
     With `takes_transaction`, it is also killed just before it commits a transaction.
     """
@@ -48,9 +51,10 @@ class SqlKill:
 
 @dataclass(frozen=True, kw_only=True)
 class SqliteKill:
-    """A kill after some `commits` to a database. It `is_late` if that is more than was planned.
+    """A kill of a migration after some `commits` to an SQLite database.
 
-    If the writer `had_failed` already, the lock that came before the kill may have ended it.
+    It `is_late` if those are more than were planned. If the writer `had_failed` already, the lock
+    that came before the kill may have ended it.
     """
 
     service: str

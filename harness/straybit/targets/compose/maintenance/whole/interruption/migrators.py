@@ -20,7 +20,7 @@ from straybit.targets.compose.store_drivers.starts import is_store
 from straybit.targets.compose.system.host import ComposeHost
 
 MAX_STARTS = 3
-"""A service whose restart policy has started it this often is not waited for any longer."""
+"""The number of starts by a restart policy after which a service is no longer awaited."""
 
 
 def find_servers(host: ComposeHost) -> set[str]:
@@ -30,7 +30,9 @@ def find_servers(host: ComposeHost) -> set[str]:
 
 
 class Migrators:
-    """Create it when the new containers exist, and have not started. Methods raise BackendError.
+    """The services and jobs that an update starts, and that may migrate the data.
+
+    Create it when the new containers exist, and have not started. Methods raise BackendError.
 
     `servers` are the services that listened before the update.
     """
@@ -45,7 +47,7 @@ class Migrators:
         self.services = {service_of(name) for name in waiting if not is_store(containers, name)}
         self.services -= poolers
         self.names = [name for name in containers.names if service_of(name) in self.services]
-        """The containers of those that are no jobs."""
+        """The containers of the migrating services, without the jobs."""
         self._starts: dict[str, int] = {}
         self._since = 0.0
 

@@ -13,7 +13,10 @@ from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.operation import TransactionStatus
 
 MAX_CHANGES = 300
-"""A start that changes its rows one by one is killed after so many, since each has to wait."""
+"""The number of changes after which a start is killed, since each has to wait.
+
+That matters if it changes its rows one by one.
+"""
 
 
 @dataclass
@@ -29,7 +32,7 @@ class _Changes:
 
 
 class SqlProgress:
-    """Decides about each request before the server gets it.
+    """A tracker of a migration's requests, which decides before which one to kill it.
 
     `is_starting` tells whether a service does not work yet, so that its writes are no usual ones.
     """
@@ -48,11 +51,14 @@ class SqlProgress:
 
     @property
     def has_changed_schema(self) -> bool:
-        """Whether any of those statements changes a schema."""
+        """Whether any statement of the migration so far changes a schema."""
         return any(one.has_changed_schema for one in self._connections.values())
 
     def note_reply(self, reply: CapturedMessage) -> None:
-        """Take the server's word for a commit. MySQL commits each change of a schema at once."""
+        """Update the count of commits from the transaction status in a server's reply.
+
+        MySQL commits each change of a schema at once.
+        """
         changes = self._connections[reply.link, reply.connection]
         status = reply.protocol.transaction(reply)
         if status is TransactionStatus.IDLE and changes.pending:

@@ -26,17 +26,23 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
 SQL_WIRES = ("postgres", "mysql")
-"""Each is also the `kind` of its store."""
+"""The wires of the SQL stores whose migrations can be killed. Each is also a store's `kind`."""
 HOLD_TIMEOUT_MS = 60_000
-"""A request only waits this long if straybit has failed."""
+"""The longest hold of a request, which is only reached if straybit has failed."""
 MAX_HOLDS = 1_500
-"""Of one start. Each takes some milliseconds, which must not add up to a failed health check."""
+"""The most requests that are held in one start.
+
+Each takes some milliseconds, which must not add up to a failed health check.
+"""
 
 _TOXIC = "migration"
 
 
 class SqlTrigger:
-    """Records what the migrators send to the stores. Methods raise BackendError and ProxyError."""
+    """A trigger that holds the migrators' SQL requests, and kills them at a chosen one.
+
+    Methods raise BackendError and ProxyError.
+    """
 
     def __init__(self, host: ComposeHost, migrators: Migrators) -> None:
         self._host = host
@@ -61,7 +67,7 @@ class SqlTrigger:
         self.changed_at = 0.0
         """When a statement of a migration has last been passed on."""
         self.has_changed_schema = False
-        """Whether the last start has done so, while it could have been killed."""
+        """Whether the last start changed a schema while it could have been killed."""
 
     def read(self) -> list[CapturedMessage]:
         """Add the latest requests to `calls`, and return the latest replies."""

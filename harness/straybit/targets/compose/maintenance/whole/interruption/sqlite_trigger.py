@@ -23,7 +23,10 @@ POLL_S = 0.25
 
 
 class SqliteTrigger:
-    """Watches the databases that the migrators can write to. Methods raise BackendError."""
+    """A trigger that watches the migrators' SQLite files, and kills them between commits.
+
+    Methods raise BackendError.
+    """
 
     def __init__(self, agent: AgentProcess, copy: ApplicationCopy, migrators: Migrators) -> None:
         self._agent = agent
@@ -41,7 +44,7 @@ class SqliteTrigger:
         return sorted(self._migrators.services.intersection(self._points[_volume_of(path)]))
 
     def locate(self, path: str, service: str = "") -> tuple[str, str]:
-        """Return a service that mounts a path of the agent, and the path as that sees it."""
+        """Return a service that mounts one of the agent's paths, and that path in the service."""
         service = service or self._migrators_in(path)[0]
         volume = _volume_of(path)
         return service, self._points[volume][service] + path.removeprefix(volume)

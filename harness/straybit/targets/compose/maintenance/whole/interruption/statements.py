@@ -16,7 +16,7 @@ class Effect(IntEnum):
     ROLLBACK = auto()
     COMMIT = auto()
     REPEATABLE = auto()
-    """A change that a program may ask for at each start, since it does nothing the second time."""
+    """A change that does nothing the second time, so that each start may ask for it."""
     DATA = auto()
     SCHEMA = auto()
 
@@ -31,7 +31,7 @@ _PATTERNS = {
     r"(?:INSERT|UPDATE|DELETE|REPLACE|MERGE|TRUNCATE|CALL|DO)\b": Effect.DATA,
     r"WITH\b.*\b(?:INSERT|(?<!FOR )UPDATE|DELETE)\b|COPY\b.*\bFROM STDIN\b": Effect.DATA,
 }
-"""The first pattern that matches the beginning of a statement decides."""
+"""The effect of each kind of statement. The first pattern that matches decides."""
 
 
 def effect_of(sql: str) -> Effect:
@@ -54,7 +54,7 @@ class Request:
 
     @classmethod
     def of(cls, message: CapturedMessage) -> Request:
-        """Return what a captured message asks for."""
+        """Return the SQL request in a captured message."""
         return cls(
             link=message.link,
             connection=message.connection,

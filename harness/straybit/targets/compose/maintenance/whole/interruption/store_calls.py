@@ -26,7 +26,10 @@ _UNKNOWN = -1
 
 
 class StoreCalls:
-    """Takes the captured messages of some links. The `sql_links` lead to PostgreSQL or MySQL."""
+    """A record of the requests that an update's starts have sent to the stores.
+
+    The `sql_links` lead to PostgreSQL or MySQL.
+    """
 
     def __init__(self, sql_links: Collection[str]) -> None:
         self._sql_links = sql_links
@@ -39,7 +42,7 @@ class StoreCalls:
         """The services that may have written to another kind of store, each with that store."""
 
     def add(self, capture: Capture) -> None:
-        """Take the latest traffic."""
+        """Add the requests in the latest traffic."""
         for link, reason in capture.unreadable:
             if link in self._sql_links:
                 self.unread[link_ends(link)] = reason

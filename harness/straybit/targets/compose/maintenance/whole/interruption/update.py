@@ -39,11 +39,17 @@ from straybit.waiting import waiting_for
 from straybit_faults.client import ProxyError
 
 QUIET_S = 1.0
-"""A service that answers may still be migrating, unless it has changed nothing for this long."""
+"""How long a service must have changed nothing before its migration counts as finished.
+
+A service that answers may still be migrating.
+"""
 
 
 class InterruptedUpdate(ApplicationChange):
-    """See `ApplicationChange`. `update` is the same without a kill, and its `start` is one `up`."""
+    """An update whose migration is killed several times, with an `up` after each kill.
+
+    `update` is the same without a kill, and its `start` is one `up`.
+    """
 
     def __init__(self, system: ComposeSystem, update: ApplicationChange, fault: str) -> None:
         self._copy = system.require_copy(fault)
@@ -66,7 +72,7 @@ class InterruptedUpdate(ApplicationChange):
         self._update.stop()
 
     def start(self) -> str:
-        """Run `up` until a start is no longer killed, and return how that one has failed."""
+        """Run `up` until a start is no longer killed. Return that start's error, or ""."""
         with self._explaining():
             self._course = _Course(self._system, self._copy, self._update, self._servers)
             return self._course.run()
@@ -92,13 +98,13 @@ class InterruptedUpdate(ApplicationChange):
         return self._update.diagnose() or of_kills
 
     def find_obstacle(self) -> Cause | None:
-        """Blame the last kill, until the control has shown more."""
+        """Return the last kill as the cause, until the control run has shown more."""
         if not self._kills:
             return self._update.find_obstacle()
         return kills.explain_failure(self._kills[-1], works_without=None)
 
     def experiment(self, history: TrialHistory) -> Cause | None:
-        """After a kill, try the same update without one."""
+        """Return the cause of a failure, after trying the same update without a kill."""
         if self._course is None or not self._kills:
             return self._update.experiment(history)
         return self._course.run_control()
@@ -197,7 +203,10 @@ class _Course:
             yield from self._find_other_stores()
 
     def _find_missed(self) -> Iterator[Gap]:
-        """The only kill was too late if the writer got past its point, and had nothing left."""
+        """Yield a gap if the only kill came after the migration's last commit.
+
+        That is so if the writer got past its point, and had nothing left to do.
+        """
         kill, *others = self.kills
         if others or not (isinstance(kill, SqliteKill) and kill.is_late):
             return
