@@ -2,38 +2,11 @@
 
 import pytest
 from following_advice import add_lines, run_steps
-from small_applications import SERVE, python
+from sqlite_notes import add_note, notes
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
-NOTES = f"""
-import os, sqlite3
-folder = os.environ["FOLDER"]
-if not os.path.exists(folder):
-    os.mkdir(folder, 0o750)
-    os.chown(folder, 33, 34)
-os.setgid(34)
-os.setuid(33)
-os.chdir(folder)
-sqlite3.connect("notes.db").execute("create table if not exists notes (body)")
-def answer(request):
-    return "notes"
-{SERVE}"""
-ADD_NOTE = """
-import os, sqlite3
-db = sqlite3.connect(os.environ["FOLDER"] + "/notes.db", isolation_level=None)
-db.execute("insert into notes values ('mine')")
-print(*db.execute("select count(*) from notes").fetchone())
-"""
-HEALTHY = {"test": ["CMD", "bash", "-c", "</dev/tcp/127.0.0.1/8000"], "interval": "1s"}
 REDIS_HEALTHY = {"test": "redis-cli ping", "interval": "1s"}
-
-
-def notes(folder, **settings):
-    environment = {"FOLDER": folder.replace("$", "$$")}
-    return python(NOTES, environment=environment, healthcheck=HEALTHY, **settings)
-
-
 SERVICES = {
     "web": notes("/srv/it's $HOME", depends_on=["auth"]),
     "auth": notes("/srv/data"),
@@ -59,11 +32,6 @@ def application(project):
 def in_service(project, service, script, *, options=""):
     (project.folder / "script").write_text(script)
     return project.run(f"docker compose exec -T {options} {service} sh <script")
-
-
-def add_note(project, service):
-    """Return how many notes there are after one more, which the server's own user writes."""
-    return int(in_service(project, service, f"python <<'END'{ADD_NOTE}END", options="-u 33:34"))
 
 
 def list_files(project):

@@ -149,7 +149,7 @@ class Document:
     # -- the text ----------------------------------------------------------------------------------
 
     def _replace(self, key: Node, old: Node, value: Value, *, in_flow: bool) -> str:
-        end = old.start + len(self.text[old.start : old.end].rstrip())
+        end = self._content_end(old)
         if key is old:
             return self._splice(old.start, end, spell_inline(value, in_flow=in_flow))
         if old.kind is Kind.SCALAR and old.meaning is not None and isinstance(value, str | bool):
@@ -169,14 +169,15 @@ class Document:
     def _add_to_flow(self, holder: Node, spelled: str) -> str:
         if not holder.children:
             return self._splice(holder.end - 1, holder.end - 1, spelled)
-        end = holder.children[-1].end
-        return self._splice(end, end, f", {spelled}")
+        last = holder.children[-1]
+        comma = ", " if last.end > last.start else " , "  # `key:,` would be a string
+        return self._splice(last.end, last.end, comma + spelled)
 
     def _add_to_block(self, holder: Node, lines: Iterable[str]) -> Iterator[str]:
         """Yield the text with more lines in a mapping or a list: at its end, if possible."""
         lines = list(lines)
         column = self._column(self._content_start(holder))
-        end = self._line_end(holder.end)
+        end = self._line_end(self._content_end(holder))
         deeper_comment = re.compile(rf" {{{column + 1},}}#.*\n?")
         while comment := deeper_comment.match(self.text, end):
             end = comment.end()
@@ -204,6 +205,10 @@ class Document:
     def _content_start(self, node: Node) -> int:
         properties = _PROPERTIES.match(self.text, node.start, node.end)
         return properties.end() if properties else node.start
+
+    def _content_end(self, node: Node) -> int:
+        """Return the end of a node, without the empty lines after a block of text."""
+        return node.start + len(self.text[node.start : node.end].rstrip())
 
     def _line_start(self, index: int) -> int:
         return self.text.rfind("\n", 0, index) + 1
