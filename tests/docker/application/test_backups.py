@@ -1,5 +1,8 @@
 """Backups of a whole application, and of a database beside one. Each has a planted omission."""
 
+import re
+import shlex
+
 import pytest
 from msgspec.structs import replace
 from small_applications import (
@@ -47,9 +50,15 @@ TAR = "tar -C /data -cf {0}/uploads.tar uploads"
 LOAD = "cp {0}/photos.db /data"
 UNTAR = "tar -C /data -xf {0}/uploads.tar"
 WRITES = {"write": "curl web:8000/upload/$$ID", "read": "curl web:8000/list"}
+WITH_LOG = f"""
+import sqlite3
+kept_open = sqlite3.connect("/data/photos.db")
+kept_open.executescript("pragma journal_mode = wal; select * from sqlite_master")
+{GALLERY}"""
+"""No checkpoint happens for as long as the log is small, and one connection stays open."""
 
 
-def gallery(start, backup, restore, *, folder="/backups", volumes=(), **keys):
+def gallery(start, backup, restore, *, folder="/backups", volumes=(), source=GALLERY, **keys):
     mounts = ["data:/data", "backups:/backups", *volumes]
     commands = {
         "folder": folder,
@@ -64,7 +73,7 @@ def gallery(start, backup, restore, *, folder="/backups", volumes=(), **keys):
         **keys,
     }
     names = [mount.partition(":")[0] for mount in mounts]
-    return start({"web": python(GALLERY, volumes=mounts, **POLICY)}, description, volumes=names)
+    return start({"web": python(source, volumes=mounts, **POLICY)}, description, volumes=names)
 
 
 def restores(cluster, name="everything", **options):
@@ -102,6 +111,40 @@ def test_a_missing_database_fails(start):
     """The application makes a new one at its start."""
     failure = failure_of(gallery(start, [TAR], [UNTAR]))
     assert "your database /data/photos.db is gone, with 3 rows after the restore" in failure
+
+
+def test_a_plain_copy_of_sqlite_lacks_its_log(start):
+    """The cause names the log."""
+    backup = ["cp /data/photos.db {0}", TAR]
+    failure = failure_of(gallery(start, backup, [LOAD, UNTAR], source=WITH_LOG))
+    assert "Likely cause: the restore has a plain copy of /data/photos.db" in failure
+    assert "but not its write-ahead log /data/photos.db-wal" in failure
+
+
+def without_hashes(text, first_line):
+    """Return a text without the `#` of one comment, from a line of it to its end."""
+    before, _, rest = text.partition(first_line)
+    comment = re.match(r"( *#.*\n)+", first_line + rest)[0]
+    return before + re.sub(r"(?m)^( *)# ?", r"\1", comment) + (first_line + rest)[len(comment) :]
+
+
+def test_the_drafted_backup_of_files_and_sqlite_restores(project):
+    """The only edits remove the `#` from its commands and from its tests."""
+    mounts = ["data:/data", "backups:/backups"]
+    connect = "import socket; socket.create_connection(('localhost', 8000))"
+    healthcheck = {"test": ["CMD", "python", "-c", connect], "interval": "2s", "retries": 30}
+    web = python(WITH_LOG, volumes=mounts, healthcheck=healthcheck, **POLICY)
+    project.write({"web": web}, volumes={"data": {}, "backups": {}})
+    project.run("docker compose up --wait")
+    upload = "import urllib.request as u; u.urlopen('http://localhost:8000/upload/first')"
+    project.run(f"docker compose exec -T web python -c {shlex.quote(upload)}")
+    lack = "No test of a backup for the SQLite file /data/photos.db of web and the files in /data"
+    assert lack in " ".join(project.init().split())
+
+    description = without_hashes(project.description.read_text(), "  # backups:\n")
+    project.description.write_text(description)
+    project.tests.write_text(without_hashes(project.tests.read_text(), "# import pytest\n"))
+    assert "1 passed" in project.run("pytest chaos-tests -k the_backup_restores")
 
 
 def test_files_that_are_older_than_the_rows_fail(start):

@@ -144,6 +144,36 @@ def test_a_rename_without_a_sync_says_which_file_systems_forgive_it(start):
     assert "web renames a new file to /data/notes without a sync. Some file systems" in message
 
 
+LINES = f"""
+import os, threading
+lock = threading.RLock()
+def list_all(_):
+    with lock:
+        return open("/data/notes").read() if os.path.exists("/data/notes") else ""
+def add(id):
+    with lock:
+        old = list_all("") if os.environ["MODE"] == "w" else ""
+        with open("/data/notes", os.environ["MODE"]) as file:
+            print(old + id, file=file)
+{ROUTES}"""
+
+
+@pytest.mark.parametrize(
+    ("mode", "cause", "remedy"),
+    [
+        ("w", "web overwrites /data/notes in place", "write to a temporary file"),
+        ("a", "web does not sync what it appends to /data/notes", "call fsync on the file"),
+    ],
+    ids=["overwritten", "appended"],
+)
+def test_an_overwritten_file_is_told_from_one_that_lacks_a_sync(start, mode, cause, remedy):
+    """Both programs leave the same bytes after each write."""
+    web = python(LINES, environment={"MODE": mode}, volumes=["data:/data"], **POLICY)
+    message = failure_of(start({"web": web}, CHECKED | PAIR, volumes=["data"]), Reboot())
+    assert f"Likely cause: {cause}" in message
+    assert f"To prevent it: {remedy}" in message
+
+
 # -- a commit --------------------------------------------------------------------------------------
 
 NOTES = f"""{RUN_SQL}
