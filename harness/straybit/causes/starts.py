@@ -15,6 +15,7 @@ NOTHING_COMES_BACK = (
     "Give each `restart: unless-stopped`, except for jobs, which it would run again and again."
 )
 
+_IN_NGINX = " In nginx, that takes `resolver 127.0.0.11 valid=5s;` and a variable in `proxy_pass`."
 _UP_AT_BOOT = (
     "If something else, such as systemd, runs `docker compose up` after a reboot, "
     "write `up_at_boot: true` in x-straybit."
@@ -176,10 +177,11 @@ def job_fails_again(job: str, failure: str) -> Cause:
     )
 
 
-def calls_old_address(callers: Sequence[str], callee: str) -> Cause:
+def calls_old_address(callers: Sequence[str], callee: str, *, has_nginx: bool) -> Cause:
     """Return the cause for services that do not follow another one to its new address."""
     names = " and ".join(callers)
     verb = "calls" if len(callers) == 1 else "call"
+    setting = _IN_NGINX if has_nginx else ""
     restarts = tuple(Dependency(one, callee, "service_started", restarts=True) for one in callers)
     return Cause(
         kind=CauseKind.CALLS_OLD_ADDRESS,
@@ -191,8 +193,7 @@ def calls_old_address(callers: Sequence[str], callee: str) -> Cause:
             "or if another container starts first, as when several services are updated together."
         ),
         remedy=Remedy(
-            f"let {names} look up the name {callee} again for new connections. In nginx, that "
-            "takes `resolver 127.0.0.11 valid=5s;` and a variable in `proxy_pass`.\n"
+            f"let {names} look up the name {callee} again for new connections.{setting}\n"
             f"Or let compose restart {names} with each update: `{restarts[0].setting}`.",
             restarts,
         ),

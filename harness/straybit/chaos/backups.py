@@ -46,6 +46,8 @@ class Drill(Examiner, Protocol):
 
     nodes: tuple[str, ...]
     is_whole: bool
+    has_store: bool
+    """Whether `interrupt` kills a store. Otherwise, it kills the application."""
 
     def prepare(self) -> None:
         """Find the folders of the data and the backups. May also raise FlipIdError."""

@@ -26,7 +26,7 @@ def early_start(*, exit_status=1, follows_depends_on=False):
         (early_start(exit_status=None), ()),
         (early_start(follows_depends_on=True), (Dependency("web", "db", "service_healthy"),)),
         (
-            starts.calls_old_address(["proxy"], "web"),
+            starts.calls_old_address(["proxy"], "web", has_nginx=True),
             (Dependency("proxy", "web", "service_started", restarts=True),),
         ),
         (

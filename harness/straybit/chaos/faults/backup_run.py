@@ -71,6 +71,7 @@ class BackupRun:
     ) -> None:
         self.followers = followers
         self._drill = drill
+        self._victim = "the store" if drill.has_store else "the application"
         self._workloads = workloads
         self._clock = clock
         self._find_leader = find_leader
@@ -161,7 +162,7 @@ class BackupRun:
                 return
             self._drill.interrupt()
             moment = format_duration(self._clock.now() - record.began)
-            record.interruption = f"the store was killed after {moment}"
+            record.interruption = f"{self._victim} was killed after {moment}"
             futures.wait([command], DOWN_S)
             self._drill.end_interruption()
 
@@ -171,7 +172,7 @@ class BackupRun:
             if failure:
                 raise CommandError(f"{failure}\n{_HINTS}")
             if not self.failures:
-                self.doubt = "the backup ended before the store could be killed"
+                self.doubt = f"the backup ended before {self._victim} could be killed"
             return record
         if not failure:
             return record

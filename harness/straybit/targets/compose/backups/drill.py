@@ -81,6 +81,7 @@ class ContainerDrill(Examiner):
                 scope.spare(self._folders.doom_all(scope.victims))
                 self._require_own_data()
         self.nodes = tuple(map(host.node_of, scope.victims))
+        self.has_store = bool(scope.stores)
         driven = [one for one in host.driven if one.containers[0] in scope.victims]
         if not self.is_whole and any(store.settings.cache for store in driven):
             raise UnsupportedError(f"{fault}: with `cache: true`, its restore owes nothing")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
@@ -126,6 +127,12 @@ class ComposeServices(ComposeContainers):
         """Update `processes`. A node that is still starting may not show its server."""
         engine = self.application.engine
         self.processes = {name: command_lines(engine, self.details[name]) for name in self.names}
+
+    def runs(self, service: str, program: str) -> bool:
+        """Return whether a command line in a service has a program, which may be a pattern."""
+        names = (name for name in self.processes if service_of(name) == service)
+        lines = (line for name in names for line in self.processes[name])
+        return any(re.search(rf"\b(?:{program})\b", line) for line in lines)
 
     def known_store(self, name: str) -> KnownStore | None:
         """Return the store that runs in a container."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -47,8 +46,6 @@ from straybit_faults.client import ProxyError
 from straybit_faults.disk.private.protocol import FileLoss
 
 NO_WRITES = "What your application acknowledges: add `write` and `read` to the description."
-_CELERY = re.compile(r"\bceleryd?\b")
-"""Matches the command line of a worker, also after it has set its title."""
 
 
 class ApplicationWrites:
@@ -197,9 +194,7 @@ class ApplicationWrites:
     def _has_celery_worker(self, store: str) -> bool:
         """Return whether the service that gets the jobs of a store's writes runs Celery."""
         delivery = self._ways[store].delivery
-        processes = self._services.processes
-        workers = (name for name in processes if delivery and service_of(name) == delivery.service)
-        return any(_CELERY.search(line) for name in workers for line in processes[name])
+        return delivery is not None and self._services.runs(delivery.service, "celeryd?")
 
     def _quote_error(self, history: TrialHistory) -> str:
         """Return a line about an error that the application keeps logging, or an empty string."""

@@ -177,7 +177,8 @@ class ServiceUpdate(ApplicationChange):
     def find_obstacle(self) -> Cause | None:
         """Return a cause that names the services which still call the old address, if any do."""
         callers = sorted(self._callers_of_old(RECENT_CALL_S))
-        return calls_old_address(callers, self._service) if callers else None
+        has_nginx = any(self._services.runs(caller, "nginx") for caller in callers)
+        return calls_old_address(callers, self._service, has_nginx=has_nginx) if callers else None
 
     @override
     def quote_log(self) -> str:
