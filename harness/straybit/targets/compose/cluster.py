@@ -70,7 +70,11 @@ def compose_site(system: ComposeSystem) -> Site:
 
 
 def _described_nodes(host: ComposeHost) -> list[str]:
-    """Without groups, the services with commands may be mere clients, so all others count, too."""
+    """Return the containers and nodes of the services that the description reads or checks.
+
+    Without groups or stores, the services with commands may be mere clients. The list is then
+    empty, so that all services count.
+    """
     description = host.services.description
     if not (description.groups or description.stores):
         return []
@@ -93,7 +97,10 @@ def _require_described(host: ComposeHost, names: Iterable[str]) -> None:
 
 
 def _keep_data(system: ComposeSystem) -> None:
-    """A failed test may have destroyed anything, so the next one gets another copy."""
+    """Keep the stores' data after a failed test, and mark the copy as spent.
+
+    The test may have destroyed anything, so the next one gets another copy.
+    """
     if system.copy_disks is not None:
         system.copy_disks.is_spent = True
     for store in system.backend.driven:
@@ -101,7 +108,10 @@ def _keep_data(system: ComposeSystem) -> None:
 
 
 def _first_addresses(host: ComposeHost, node: str) -> list[int]:
-    """The engine gives out the lowest free address, and peers may remember the old ones."""
+    """Return a node's IP addresses as sorted numbers, which give the order of starts.
+
+    The engine gives out the lowest free address, and peers may remember the old ones.
+    """
     details = host.services.details.get(container_of(node))
     return sorted(int(ip_address(address)) for address in details.addresses) if details else []
 
@@ -175,7 +185,10 @@ class _ContainerCommands(NodeCommands):
 
 @dataclass(frozen=True)
 class _ContainerNetwork(Reconnectable):
-    """See `ClusterNetwork`. A cut drops packets, so any two services have a link."""
+    """The `ClusterNetwork` of a compose application.
+
+    A cut drops packets, so any two services have a link.
+    """
 
     host: ComposeHost
 

@@ -27,7 +27,10 @@ class LeakyCutError(EngineError):
 
 
 class StartError(EngineError):
-    """A service has failed at its start. The message ends with lines of its log."""
+    """Raised when a service fails at its start. The message ends with lines of its log."""
 
     quotes_log = True
-    """For the command line, which must not import Docker's library to find that out."""
+    """Whether the message ends with a log.
+
+    The command line reads this, since it must not import Docker's library to find that out.
+    """

@@ -43,16 +43,17 @@ class Launched:
     created: ownership.CreatedVolumes = field(default_factory=ownership.CreatedVolumes)
     was_running: bool = False
     copy_volumes: CopyVolumes | None = None
-    """None for the user's own containers."""
+    """The volumes of the copy, or None if the user's own containers are used."""
     hub: HubContainer | None = None
     """The hub of the proxies, if it has been started together with the application."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Launcher:
-    """`image` is the proxy's. With `is_draft`, the description does not name the stores yet.
+    """Starts an application for one run, either in place or as a sealed copy.
 
-    Both ways raise BackendError and TargetError, and undo everything after their block.
+    `image` is the proxy's. With `is_draft`, the description does not name the stores yet. Both ways
+    raise BackendError and TargetError, and undo everything after their block.
     """
 
     description: Description
@@ -132,7 +133,7 @@ class Launcher:
 
 @contextmanager
 def _closing(guardian: Guardian) -> Iterator[Guardian]:
-    """An error of the cleanup must not hide that of the block."""
+    """Close the guardian after the block, without letting its errors hide the block's."""
     with clean_up_on_error(guardian.close):
         yield guardian
     guardian.close()
@@ -140,7 +141,7 @@ def _closing(guardian: Guardian) -> Iterator[Guardian]:
 
 @contextmanager
 def _blaming_mounts(application: ContainerGroup, image: str) -> Iterator[None]:
-    """If the engine lacks a mounted file, begin the error of a start with that."""
+    """Begin an error of the block with its cause, if the engine lacks a mounted file."""
     try:
         yield
     except EngineError as error:
@@ -157,7 +158,10 @@ def _writes_to_users_files(application: Application) -> bool:
 
 
 def _refuse_host_network(application: ContainerGroup) -> None:
-    """Raise EngineError for a service on the host's network. Its rules would be the machine's."""
+    """Raise EngineError if a service uses the host's network.
+
+    The proxy's firewall rules would then apply to the whole machine.
+    """
     modes = {
         application.service_in(summary): summary.host_config.network_mode
         for summary in application.summaries(*STARTED)

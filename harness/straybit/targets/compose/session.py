@@ -46,7 +46,10 @@ Say = Callable[[str], None]
 T = TypeVar("T")
 
 EVERY_HOST = ("0.0.0.0/0", "::/0")
-"""A sealed copy only reaches its own gate, and the relays of `may_call`."""
+"""The `may_damage` of a sealed copy: all addresses.
+
+That is safe, since it only reaches its own gate and the relays of `may_call`.
+"""
 
 
 @dataclass(frozen=True)
@@ -75,7 +78,7 @@ class ProxiedApplication:
         return not self.is_temporary or bool(services.description.may_damage)
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
-        """Return the result of `record_baseline`.
+        """Call `record_baseline` until it gives a usable baseline, and return the baseline.
 
         Repeat it after an excused failure, and if it has shown that a link's TLS needs a change.
         """
@@ -95,7 +98,10 @@ class ProxiedApplication:
 
 
 def read_description(application: ContainerGroup, overrides: Description, say: Say) -> Description:
-    """Return the description, and warn of any that is not read. Raises TargetError."""
+    """Return an application's description, and warn of any that is in the wrong place.
+
+    Raises TargetError.
+    """
     if isinstance(application, Application):
         for warning in describe_ignored(application.files):
             say(warning)
@@ -216,7 +222,7 @@ def _route_to(application: ContainerGroup, image: str, say: Say) -> Iterator[Por
 
 @dataclass(frozen=True)
 class _Setup:
-    """What both ways of adding proxies need."""
+    """The settings for adding proxies to an application, by attaching or by the fallback."""
 
     application: ContainerGroup
     description: Description
@@ -339,7 +345,10 @@ class _Setup:
 
 @contextmanager
 def _naming_exits(services: ComposeServices, say: Say) -> Iterator[None]:
-    """An error may be about a service that only depends on one that has exited meanwhile."""
+    """If the block fails, report each service that has exited with an error.
+
+    The block's error may be about a service that only depends on the one that has exited.
+    """
     try:
         yield
     except (TargetError, BackendError):
@@ -354,7 +363,10 @@ def _naming_exits(services: ComposeServices, say: Say) -> Iterator[None]:
 
 
 def _check_namespaces(application: ContainerGroup, say: Say) -> None:
-    """Name the services that share a network. Raises EngineError if its owner is missing."""
+    """Tell the user which services share a network.
+
+    Raises EngineError if the network belongs to a container outside the application.
+    """
     summaries = application.summaries(*STARTED)
     for summary in summaries:
         mode = summary.host_config.network_mode

@@ -24,13 +24,14 @@ TIMEOUT_S = 900.0
 POLL_S = 0.05
 
 _Step = Callable[[], str]
-"""Runs one command, and returns how it has failed."""
+"""A function that runs one command, and returns its failure or an empty string."""
 
 
 class DrillCommands:
-    """Methods raise BackendError. `key` names the commands, which may contain passwords.
+    """Runs the commands of a backup or a restore, each in its container.
 
-    `logins` has the variables that the commands of some containers get.
+    Methods raise BackendError. Messages name the commands by their `key`, since they may contain
+    passwords. `logins` has the variables that the commands of some containers get.
     """
 
     def __init__(
@@ -47,11 +48,14 @@ class DrillCommands:
         self._engine = services.application.engine
 
     def run(self, key: str, commands: Mapping[str, str]) -> str:
-        """Run the command of each container in turn, until one fails. Return how that did."""
+        """Run each container's command in turn, and return the first failure or ""."""
         return _first_failure(self._prepare(key, commands))
 
     def start(self, key: str, commands: Mapping[str, str]) -> Future[str]:
-        """Like `run`, in the background. The removal of the copy ends that at the latest."""
+        """Start the commands in the background, and return the future result of `run`.
+
+        They end when the copy is removed, at the latest.
+        """
         steps = self._prepare(key, commands)
         result: Future[str] = Future()
 

@@ -21,7 +21,10 @@ from straybit_faults.disk.protocol import VOLUMES
 
 
 class DrillContainers:
-    """Creating it changes nothing. Methods raise VolumeRefusedError and BackendError."""
+    """Inspects and creates the containers that a restore drill needs in a copy.
+
+    Constructing it changes nothing. Methods raise VolumeRefusedError and BackendError.
+    """
 
     def __init__(self, system: ComposeSystem, copy: ApplicationCopy) -> None:
         self._services = system.backend.services
@@ -32,7 +35,7 @@ class DrillContainers:
         self._with_files: dict[str, str] = {}
 
     def require(self, names: Collection[str]) -> None:
-        """Refuse unless the copy has the services of these containers."""
+        """Raise VolumeRefusedError unless the copy has the services of these containers."""
         for service in sorted(set(map(service_of, names)).difference(self._model)):
             reason = self._copy.left_out.get(service)
             raise VolumeRefusedError(
@@ -43,7 +46,10 @@ class DrillContainers:
             )
 
     def mounts_of(self, name: str) -> ContainerMounts:
-        """Return the copy's own mounts. A read-only volume may be the user's."""
+        """Return the mounts of a container that belong to the copy.
+
+        A read-only volume may be the user's, and is then left out.
+        """
         id = self._id_of(name)
         self._copy.require_separation(id)
         details = self._copy.engine.inspect(id, f"{name} cannot be inspected")
@@ -62,7 +68,7 @@ class DrillContainers:
         return mounts
 
     def _id_of(self, name: str) -> str:
-        """A job gets a container that never starts."""
+        """Return the id of a named container. For a job, create one that never starts."""
         if name in self._services.details:
             return self._services.id_of(name)
         if name not in self._templates:
@@ -79,7 +85,10 @@ class DrillContainers:
         return self._disks.agents.enter_context(closing(AgentProcess(words, self._disks.labels)))
 
     def keep_files(self, names: Collection[str]) -> None:
-        """Save their inline `configs` for later jobs. Compose only adds those at a start."""
+        """Save the inline `configs` and `secrets` of these containers for later jobs.
+
+        Compose only adds these files when it starts a container.
+        """
         for name in names:
             service = self._model[service_of(name)]
             if service.get("configs") or service.get("secrets"):
@@ -93,7 +102,7 @@ class DrillContainers:
         *,
         keeps_entrypoint: bool = False,
     ) -> str:
-        """Return the id of a container like that of a name, which will run one command.
+        """Create a container like the named one, to run one command, and return its id.
 
         Unlike one of `docker compose run`, it also has the same anonymous volumes.
         """
@@ -114,7 +123,10 @@ class DrillContainers:
 def _as_job(
     command: Mapping[str, list[str]], variables: Mapping[str, str], body: dict[str, Any]
 ) -> dict[str, Any]:
-    """It gets no alias, address or port of its service, but it keeps its `links`."""
+    """Return a container's settings, changed to run one command as a job.
+
+    The job gets no alias, address or port of its service, but it keeps its `links`.
+    """
     labels = {key: value for key, value in body["Labels"].items() if key != SUBSTITUTES}
     places = body["NetworkingConfig"]["EndpointsConfig"]
     links = {network: {"Links": place.get("Links")} for network, place in places.items()}

@@ -1,4 +1,4 @@
-"""Which volumes of a copy have the data, and which its backups."""
+"""The volumes of a copy that hold the data, and those that hold its backups."""
 
 from __future__ import annotations
 
@@ -18,30 +18,34 @@ from straybit_faults.disk.drill_protocol import FolderUsage
 from straybit_faults.disk.private.protocol import Fill, MakeRoom
 
 ROOM_BYTES = 16_384
-"""What a full disk has left: enough to begin a backup, but not for the workload's data."""
+"""The bytes left on a full disk: enough to begin a backup, but not for the workload's data."""
 BLOCK_BYTES = 4096
 
 
 @dataclass
 class ContainerMounts:
-    """`paths` has the volume at each mount point, followed by any `subpath`."""
+    """The mounts of one container.
+
+    `paths` has the volume at each mount point, followed by any `subpath`.
+    """
 
     paths: dict[str, PurePosixPath] = field(default_factory=dict)
     writable: set[str] = field(default_factory=set)
-    """These mount points also include those of single files."""
+    """The writable mount points, including those of single files."""
 
 
 class _Folder(NamedTuple):
     name: str
-    """As the description has it."""
+    """The folder's path as it is written in the description."""
     mount: PurePosixPath
     path: PurePosixPath
 
 
 class StoreFolders:
-    """`mounts` are by container, and `names` are the folders that outlast a disaster.
+    """The folders that a disaster erases, and those with the backups, which it spares.
 
-    Methods raise VolumeRefusedError and EngineError.
+    `mounts` are by container, and `names` are the folders that outlast a disaster. Methods raise
+    VolumeRefusedError and EngineError.
     """
 
     agent: AgentProcess
@@ -55,7 +59,7 @@ class StoreFolders:
 
     @property
     def volumes(self) -> set[str]:
-        """All that the `agent` needs."""
+        """The volumes that the `agent` must mount."""
         return {path.parts[0] for path in self._all_paths}
 
     @property
@@ -76,7 +80,7 @@ class StoreFolders:
         return folders
 
     def doom_store(self, data_points: Mapping[str, Collection[str]]) -> None:
-        """Choose the mounts at which each node may keep data. Those with a `folder` survive."""
+        """Choose the mounts to erase: those of `data_points` that have no backup `folder`."""
         kept = {folder.mount for folder in self._kept}
         for name, points in data_points.items():
             paths = self._mounts[name].paths.items()
@@ -90,7 +94,10 @@ class StoreFolders:
                 )
 
     def doom_all(self, names: Collection[str]) -> list[str]:
-        """Choose all that these can write to. Return those that only have a `folder`."""
+        """Choose every writable mount of these containers for erasing, except backup folders.
+
+        Return the containers that have nothing but a backup `folder` to write to.
+        """
         for folder in self._kept:
             if any(one.name == folder.name and one.path != folder.path for one in self._kept):
                 raise VolumeRefusedError(
@@ -117,7 +124,7 @@ class StoreFolders:
         return bool(self._data.get(name))
 
     def find_kept(self, name: str) -> list[str]:
-        """Return the paths in a container at which it has a `folder`, or a part of one."""
+        """Return the paths at which a container has a backup `folder`, or a part of one."""
         places = []
         for point, path in self._mounts[name].paths.items():
             for folder in self._kept:
@@ -151,15 +158,15 @@ class StoreFolders:
         return str(self._backups.path)
 
     def remove_backups(self) -> None:
-        """Empty their folder."""
+        """Empty the folder of the backups."""
         self.agent.do(protocol.EmptyFolder(self._path_of_backups))
 
     def mark(self) -> None:
-        """Count all files as old."""
+        """Count all existing files as old, so that later counts only find new ones."""
         self.agent.do(protocol.Mark())
 
     def inspect_backups(self) -> FolderChange | None:
-        """Count their files."""
+        """Count the old and the new files in the backup folder, or return None without one."""
         if self._backups is None:
             return None
         usage = self._measure(self._path_of_backups)
@@ -168,7 +175,7 @@ class StoreFolders:
 
     @contextmanager
     def filled(self, private: PrivateDisks) -> Iterator[Callable[[], bool]]:
-        """Fill their disk during the block. Yield a check that the last of its room is used up."""
+        """Keep the backups' disk almost full, and yield a check that the rest is used up."""
         volume = self.of_backups
         private.agent.do(Fill(volume, ROOM_BYTES))
         yield lambda: self._measure(volume).free <= BLOCK_BYTES
@@ -177,7 +184,7 @@ class StoreFolders:
     # -- the data ----------------------------------------------------------------------------------
 
     def describe_survivors(self, pattern: str) -> str:
-        """Return a line if a node has the workload's data, but only where it would outlast."""
+        """Return a line if the workload's data is only in a mount that the disaster spares."""
 
         def has_data(path: PurePosixPath) -> bool:
             return self.agent.ask(protocol.SearchVolume(str(path), pattern), bool)
@@ -191,7 +198,7 @@ class StoreFolders:
         return ""
 
     def erase_data(self) -> dict[str, str]:
-        """Return what each container has lost, for those that had any file."""
+        """Empty the chosen mounts, and return what each container has lost, if anything."""
         paths = {path for data in self._data.values() for path in data.values()}
         sizes = {path: self._measure(path).size for path in paths}
         kept = tuple(str(folder.path) for folder in self._kept)
@@ -205,6 +212,6 @@ class StoreFolders:
         return losses
 
     def count_new_files(self, names: Collection[str]) -> int:
-        """Count those in the emptied mounts of some containers, since the last `mark`."""
+        """Count the files that these containers have got in their erased mounts since `mark`."""
         paths = {path for name in names for path in self._data[name].values()}
         return sum(self._measure(path).new_files for path in paths)

@@ -21,11 +21,17 @@ from straybit.targets.compose.system.system import ComposeSystem
 from straybit.waiting import waiting_for
 
 UNCHANGED_S = 10.0
-"""An empty server may lack a login or a peer until the restore. It gets this long to find them."""
+"""How long a new server that answers may stay unhealthy before the drill goes on.
+
+An empty server may lack a login or a peer until the restore.
+"""
 
 
 class Revival:
-    """`answers` tells whether each store answers at all. Methods raise BackendError."""
+    """Replaces and starts the containers that a disaster has hit, and checks that they work.
+
+    `answers` tells whether each store answers at all. Methods raise BackendError.
+    """
 
     def __init__(
         self,
@@ -53,7 +59,7 @@ class Revival:
         self._healthy = [name for name in self._scope.stores if not health.own_failure_of(name)]
 
     def check_servers(self) -> list[Problem]:
-        """See `Drill`."""
+        """Return the failures of the stores' own health checks that passed without a fault."""
         running = filter(self._services.running, self._healthy)
         return list(filter(None, map(self._system.health.own_failure_of, running)))
 
@@ -65,7 +71,10 @@ class Revival:
             self._compose.create(names)
 
     def start_stores(self) -> None:
-        """An error of `up` is left to the probes: a healthcheck may need the restored data."""
+        """Start the stores and their proxies that are stopped.
+
+        An error of `up` is left to the probes, since a healthcheck may need the restored data.
+        """
         names = [*self._scope.stores, *self._scope.proxies]
         if stopped := [one for one in self._services.with_guests(names) if self._has_ended(one)]:
             self._compose.up(stopped)
@@ -74,7 +83,7 @@ class Revival:
         return self._services.status(name) not in ("running", "paused")
 
     def await_stores(self) -> None:
-        """Wait until they are healthy, or have answered for a while."""
+        """Wait until the stores are healthy, have answered for a while, or one is dead."""
         stores = self._scope.stores
         answered_at = float("inf")
 
@@ -92,7 +101,11 @@ class Revival:
 
     @contextmanager
     def without_application(self) -> Iterator[str]:
-        """Keep it from a half restored store, as an operator would. Yield a part that must run."""
+        """Pause the stores' clients during the block, to keep them from half-restored data.
+
+        An operator would do the same. Yield a client that keeps running because it runs the
+        restore, or an empty string.
+        """
         services, scope = self._services, self._scope
         running = [name for name in scope.clients if services.running(name)]
         runners = scope.runners("restore_files", "restore")
@@ -104,7 +117,10 @@ class Revival:
             yield next((name for name in running if name in runners), "")
 
     def start_application(self) -> None:
-        """Start all that is still down. On a new machine, the jobs run again."""
+        """Start all containers that are still down.
+
+        If the disaster took the whole application, its jobs run again, as on a new machine.
+        """
         self._system.backend.s3_endpoints.forget_bucket()
         if self._scope.is_whole:
             self._with_jobs.create()
@@ -113,7 +129,7 @@ class Revival:
             self.start_stores()
 
     def await_application(self) -> Sequence[str]:
-        """Return what does not work in time."""
+        """Wait until the application works, and return the problems that remain."""
         system, timeout_s = self._system, self._services.start_timeout_s
         since = LIVE.now()
 
@@ -132,7 +148,10 @@ class Revival:
             )
 
     def restart(self) -> None:
-        """The stores start first, since the order of a start is for other tests to judge."""
+        """Restart the stores and their dependents, and note what does not work afterwards.
+
+        The stores start first, since the order of a start is for other tests to judge.
+        """
         scope = self._scope
         names = self._services.with_guests([*scope.stores, *scope.dependents])
         with self._compose.stopping(names):

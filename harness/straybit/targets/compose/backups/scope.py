@@ -14,7 +14,10 @@ from straybit.targets.compose.system.host import ComposeHost
 
 
 class DisasterScope:
-    """For a name in `backups`. `victims` are the containers that lose their data."""
+    """The containers involved in the disaster of one entry of `backups`.
+
+    `victims` are the containers that lose their data.
+    """
 
     def __init__(self, host: ComposeHost, name: str) -> None:
         self._host = host
@@ -29,12 +32,12 @@ class DisasterScope:
             self.victims = host.containers_of(*(store.nodes if store else [name]))
 
     def commands(self, key: str, leader: str) -> dict[str, str]:
-        """Return the command of each container for a key of the settings."""
+        """Return each container's command for `backup`, `restore_files` or `restore`."""
         groups = self._services.description.groups
         return self.settings.commands(container_of(leader), groups)[key]
 
     def runners(self, *keys: str) -> list[str]:
-        """Return the containers of the commands for these keys."""
+        """Return the containers that run the commands of these keys, such as `restore`."""
         names = (name for key in keys for name in self.commands(key, self.victims[0]))
         return list(dict.fromkeys(names))
 
@@ -45,7 +48,7 @@ class DisasterScope:
         return list(dict.fromkeys([*self.victims, *runners]))
 
     def spare(self, keepers: Collection[str]) -> None:
-        """Leave out those that only keep the backups, since they stand for another machine."""
+        """Spare the victims that only keep backups, since they stand for another machine."""
         needed = {*self.runners("backup", "restore_files", "restore"), *self.clients}
         self.victims = [name for name in self.victims if name in needed or name not in keepers]
 
@@ -58,7 +61,7 @@ class DisasterScope:
 
     @property
     def proxies(self) -> list[str]:
-        """The user's proxies in front of those."""
+        """The user's own proxies in front of the stores that the disaster hits."""
         driven = (one for one in self._host.driven if one.containers[0] in self.stores)
         return [proxy for store in driven for proxy in store.settings.proxies]
 
@@ -74,7 +77,7 @@ class DisasterScope:
 
     @property
     def dependents(self) -> list[str]:
-        """The other containers that have a check of their own."""
+        """The containers in `callers`, apart from the stores that the disaster hits."""
         callers = self._services.description.callers
         others = (name for name in self._services.names if name not in self.stores)
         return [name for name in others if service_of(name) in callers]

@@ -1,4 +1,4 @@
-"""What a page has answered, and whether that is what it answered before. No I/O."""
+"""The answer of a web page, and its comparison with the answers before a fault. No I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ MAX_TITLE_LENGTH = 100
 
 @dataclass(frozen=True)
 class PageAnswer:
-    """The `links` include the target of a redirection, which is also the `location`."""
+    """The parts of an HTTP reply that show which page it is.
+
+    The `links` include the target of a redirection, which is also the `location`.
+    """
 
     status: int
     location: str = ""
@@ -24,7 +27,7 @@ class PageAnswer:
     links: tuple[str, ...] = field(default=(), compare=False)
     media_type: str = ""
     body: str = field(default="", compare=False, repr=False)
-    """As much of it as was read."""
+    """The part of the reply's body that was read."""
 
     @classmethod
     def of_reply(
@@ -59,7 +62,7 @@ class PageAnswer:
 
     @property
     def is_throttled(self) -> bool:
-        """Whether it limits the rate of requests. The probes themselves may cause that."""
+        """Whether the server limits the rate of requests. The probes themselves may cause that."""
         return self.status == HTTPStatus.TOO_MANY_REQUESTS
 
     def describe_traits(self) -> dict[str, str]:
@@ -74,7 +77,10 @@ class PageAnswer:
         }
 
     def traits(self) -> dict[str, object]:
-        """Return those parts, without counts and ids, and with all kinds of success alike."""
+        """Return the status, target, title and type in the form in which they are compared.
+
+        Counts and ids are left out, and all kinds of success are alike.
+        """
         return {
             "status": self.status if self.is_refusal else self.status // 100,
             "location": _without_numbers(urlsplit(self.location).path),
@@ -85,13 +91,16 @@ class PageAnswer:
 
 @dataclass(frozen=True)
 class PageBaseline:
-    """Two answers without a fault. A title or a target that differs between them may change."""
+    """Two answers of a page without a fault, with which later answers are compared.
+
+    A title or a target that differs between the two may change.
+    """
 
     first: PageAnswer
     second: PageAnswer
 
     def describe_change(self, answer: PageAnswer, *, compares_title: bool = True) -> str:
-        """Return a phrase such as `status 502 instead of status 200`, or an empty string."""
+        """Return how an answer differs, such as `status 502 instead of status 200`, or ""."""
         if answer.is_throttled:
             return ""
         before, again, now = self.first.traits(), self.second.traits(), answer.traits()

@@ -31,10 +31,11 @@ MIN_SAVING_S = 1.0
 
 
 class ServiceCheck:
-    """Its `find_` methods are the three steps, in their order. They raise BackendError.
+    """Checks whether one container in `callers` works.
 
-    `gaps` has a reason for each thing that it could not check.
-    `new_titles` has a gap for each page to which a new image has given another title.
+    Its `find_` methods are the three steps, in their order. They raise BackendError. `gaps` has a
+    reason for each thing that it could not check. `new_titles` has a gap for each page to which a
+    new image has given another title.
     """
 
     def __init__(
@@ -58,7 +59,7 @@ class ServiceCheck:
 
     @property
     def is_telling(self) -> bool:
-        """Whether it asks for more than a container that runs."""
+        """Whether the check asks for more than that the container runs."""
         settings = self.settings
         has_health = self._health.has_command(self.name)
         return bool(settings.ports or settings.get or settings.requests or has_health)
@@ -71,7 +72,7 @@ class ServiceCheck:
     # -- it runs -----------------------------------------------------------------------------------
 
     def find_absence(self) -> list[Problem]:
-        """Return why it does not run, or does not listen."""
+        """Return a problem if the container does not run, or does not listen on its ports."""
         services, name = self._services, self.name
         details = services.application.inspect(services.id_of(name))
         if details is None or details.state.status != "running":
@@ -91,7 +92,7 @@ class ServiceCheck:
     # -- it answers --------------------------------------------------------------------------------
 
     def find_failures(self) -> list[Problem]:
-        """Return a check of its health that fails, or else the first page that has changed."""
+        """Return the container's failing health check, or else its first page that has changed."""
         if failure := self._health.failure_of(self.name):
             return [failure]
         for page in self.settings.pages:
@@ -134,16 +135,19 @@ class ServiceCheck:
         return not answer.is_throttled and self._client.is_from_proxy(self.name, page, answer)
 
     def visit_pages(self) -> None:
-        """Ask for them only to cause requests."""
+        """Request the container's pages, only so that it sends requests to its stores."""
         for page in self.settings.pages:
             self._why_page_fails(page)
 
     def forget_pages(self) -> None:
-        """Accept any answer that is no failure, since a test may have changed them on purpose."""
+        """Forget the pages' baselines, since a test may have changed the pages on purpose.
+
+        Any answer that is no failure is then accepted.
+        """
         self._baselines = {}
 
     def learn_pages(self) -> None:
-        """Take the present answers as the baseline."""
+        """Take the present answers of the container's pages as their baselines."""
         for page in self.settings.pages:
             with suppress(OSError):  # it must then at least answer without a failure
                 answers = [self._client.get(self.name, page) for _ in range(2)]
@@ -161,7 +165,10 @@ class ServiceCheck:
             )
 
     def _name_unchecked_sites(self) -> None:
-        """Only a page with a baseline shows that a proxy reaches the service behind it."""
+        """Note a gap for each service behind this proxy that no checked page reaches.
+
+        Only a page with a baseline shows that a proxy reaches the service behind it.
+        """
         sites = (self._client.site_of(self.name, page) for page in self._baselines)
         checked = {site.service for site in sites if site}
         callers = self._services.description.callers
@@ -180,7 +187,10 @@ class ServiceCheck:
     # -- it uses its stores ------------------------------------------------------------------------
 
     def learn_healthcheck(self, visit_pages: Callable[[], None]) -> None:
-        """Find out once what that asks by itself. What a page causes, too, is the service's."""
+        """Find out, once, which requests the container's healthcheck sends by itself.
+
+        A request that a page causes, too, counts as the service's.
+        """
         if self._proof.of_healthcheck is not None or not self.settings.requests:
             return
         trace = Counter[str]()
@@ -191,12 +201,15 @@ class ServiceCheck:
         self._proof.of_healthcheck = trace
 
     def learn_requests(self, visit_pages: Callable[[], None]) -> None:
-        """Find out what the pages cause, if its start is too recent for any request to count."""
+        """Find out which requests the pages cause, if the container has only just started.
+
+        So soon after a start, no other request counts.
+        """
         if LIVE.now() < self.started_at + START_S - MIN_SAVING_S:
             self._proof.add_usual(self._traffic.find_caused(self.name, visit_pages))
 
     def trust_healthcheck(self, since: float) -> None:
-        """Accept its requests for the kinds that only it has made."""
+        """Accept the healthcheck's requests for the kinds that nothing else has sent."""
         for store, kinds in self.settings.requests.items():
             own = self._working_kinds(store, since)
             with_healthcheck = self._working_kinds(store, since, trusts_healthcheck=True)
@@ -208,7 +221,9 @@ class ServiceCheck:
                 )
 
     def find_missing_requests(self, since: float, *, may_close: bool = True) -> list[Problem]:
-        """Return each store that has not answered all its kinds of request since then.
+        """Return a problem for each store that has not answered every kind of request.
+
+        Only the requests from `since` on count.
 
         A connection that bypasses the proxies is closed, or else taken as proof.
         """
@@ -247,12 +262,19 @@ class ServiceCheck:
         return Problem(kind, line, self.name)
 
     def _has_shown_all(self, store: str, since: float) -> bool:
-        """Decide without new traffic. A success stays one, but a subscription may have ended."""
+        """Return whether the traffic already read has every kind of request to a store.
+
+        A success stays one, but a subscription may have ended, so it does not count here.
+        """
         shown = self._kinds_in(self._traffic.log, store, since) - {SUBSCRIBE}
         return shown.issuperset(self.settings.requests[store])
 
     def _describe_others(self, store: str, since: float, working: set[str]) -> Iterator[str]:
-        """Many clients begin with an optional request that older servers refuse."""
+        """Yield a phrase on how the container's other requests to a store have fared.
+
+        An error of an unspecific request is left out if another request has succeeded: many clients
+        begin with an optional request that older servers refuse.
+        """
         traffic = self._traffic
         callees = traffic.nodes_of(self.services_of(store))
         requests = traffic.read(since).requests(traffic.node_of(self.name), since=since)

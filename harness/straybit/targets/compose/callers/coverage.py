@@ -16,9 +16,10 @@ def describe_unchecked(
     *,
     only_running: Collection[str],
 ) -> Iterator[str]:
-    """Yield a sentence for each. `services` are those that are neither stores nor their proxies.
+    """Yield a sentence for each service, or use of a store, that nothing checks.
 
-    Of those that are `only_running`, nothing else is checked.
+    `services` are those that are neither stores nor their proxies. Of those in `only_running`, it
+    is only checked that they run.
     """
     callers = description.callers
     for service in sorted(callers.keys() & set(services)):

@@ -20,7 +20,7 @@ from straybit.targets.compose.description.sites import Site, find_sites, site_of
 GET_TIMEOUT_S = 5.0
 MAX_HTML_BYTES = 256 * 1024
 MAX_JSON_BYTES = 8 << 20
-"""An OpenAPI file can only be parsed as a whole."""
+"""How much of a JSON page is read. An OpenAPI file can only be parsed as a whole."""
 
 
 class PageBody(Enum):
@@ -32,14 +32,20 @@ class PageBody(Enum):
 
 
 class PageClient:
-    """Finds out by itself which ports speak TLS, and verifies no certificate."""
+    """An HTTP client for the pages of the application's containers.
+
+    It finds out by itself which ports speak TLS, and verifies no certificate.
+    """
 
     def __init__(self, services: ComposeServices) -> None:
         self._services = services
         self._needs_tls: dict[tuple[str, int, str], bool] = {}
 
     def get(self, container: str, page: Page, *, reads: PageBody = PageBody.HTML) -> PageAnswer:
-        """Return the answer, without following a redirection. Raises OSError."""
+        """Request a page of a container, and return the answer without following redirections.
+
+        Raises OSError.
+        """
         send = partial(self._send, container, page, reads=reads)
         place = _place_of(container, page)
         if place in self._needs_tls:
@@ -65,7 +71,10 @@ class PageClient:
         return answer
 
     def _may_need_tls(self, container: str, page: Page, plain: PageAnswer) -> bool:
-        """Most servers for TLS refuse plain text with 400. Traefik takes both on every port."""
+        """Return whether the answer to a plain request suggests that the port speaks TLS.
+
+        Most servers for TLS refuse plain text with 400. Traefik takes both on every port.
+        """
         if plain.status == HTTPStatus.BAD_REQUEST:
             return True
         if self.site_of(container, page) is None:
@@ -76,14 +85,17 @@ class PageClient:
         return is_same_port or plain.is_plain_not_found
 
     def speaks_tls(self, service: str, page: Page) -> bool:
-        """Return whether an earlier request for that port and host has needed it."""
+        """Return whether an earlier request for a page's port and host has needed TLS."""
         return self._needs_tls.get(_place_of(service, page), False)
 
     # -- proxies that route by labels --------------------------------------------------------------
 
     @cached_property
     def sites(self) -> list[Site]:
-        """The routes between running services. Only the original has the labels."""
+        """The routes of reverse proxies to running services.
+
+        They come from the labels, which only the original has, and not a copy.
+        """
         services = self._services
         application = services.copy.original if services.copy else services.application
         running = set(map(service_of, services.names))
@@ -123,9 +135,9 @@ class PageClient:
     # -- ports and connections ---------------------------------------------------------------------
 
     def published_ports(self, service: str) -> dict[int, int]:
-        """Return the number of each published port on the user's machine, by that in the container.
+        """Return a service's published ports on the user's machine, by the container's port.
 
-        If the engine chooses one, that is the same.
+        If the engine chooses the number, the container's port stands for it.
         """
         entries = self._services.application.model["services"][service].get("ports") or ()
         tcp = [entry for entry in entries if entry.get("protocol", "tcp") == "tcp"]
@@ -168,7 +180,7 @@ def _place_of(container: str, page: Page) -> tuple[str, int, str]:
 
 
 def _find_upgrade(page: Page, answer: PageAnswer) -> int:
-    """Return the port, if the answer is a redirection to the same path over HTTPS; or else 0."""
+    """Return the port to which an answer redirects the same path over HTTPS, or else 0."""
     if answer.location.startswith("https://"):
         with suppress(ValueError):
             target = Page.parse(answer.location)

@@ -17,7 +17,7 @@ POLL_S = 0.3
 
 
 def listening_ports(services: ComposeServices, container: str) -> set[int]:
-    """Return those in a container's network; none before its proxy is back.
+    """Return the ports that listen in a container's network; none before its proxy is back.
 
     Raises TargetError and ProxyError.
     """

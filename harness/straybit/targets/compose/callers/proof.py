@@ -30,7 +30,10 @@ _Connection = tuple[str, int]
 def trace_of(
     log: RequestLog, caller: str, periods: Sequence[tuple[float, float]]
 ) -> ConnectionTrace:
-    """Return what each of these periods had, on connections that began and ended in it."""
+    """Return the requests that each of these periods had on short-lived connections.
+
+    Such a connection began and ended within the period.
+    """
     by_connection = _by_connection(log.requests(caller, since=-math.inf))
     closed = [own for connection, own in by_connection.items() if not log.is_open(connection)]
 
@@ -44,7 +47,7 @@ def trace_of(
 def find_caused_shapes(
     requests: Sequence[Request], visits: Sequence[tuple[float, float]]
 ) -> set[str]:
-    """Return the shapes that began during each of these periods, and at no other time."""
+    """Return the request shapes that began during each of these visits, and at no other time."""
     by_visit = [{one for one in requests if began <= one.began <= ended} for began, ended in visits]
     uncaused = set(requests).difference(*by_visit)
     in_each = set.intersection(*({one.shape for one in own} for own in by_visit))
@@ -52,7 +55,10 @@ def find_caused_shapes(
 
 
 class RequestProof:
-    """For one container. Without a trace `of_healthcheck`, all its connections are its own."""
+    """Decides which requests of one container show that it works.
+
+    Without a trace `of_healthcheck`, all its connections count as its own.
+    """
 
     def __init__(self) -> None:
         self.of_healthcheck: ConnectionTrace | None = None
@@ -65,7 +71,10 @@ class RequestProof:
     def select(
         self, log: RequestLog, caller: str, *, started: float, trusts_healthcheck: bool = False
     ) -> Callable[[Request], bool]:
-        """Return a function that says whether a request counts. `started` is its last start."""
+        """Return a function that says whether a request shows that the caller works.
+
+        `started` is the time of the caller's last start.
+        """
         requests = log.requests(caller, since=-math.inf)
         foreign = set() if trusts_healthcheck else self._find_healthchecks(requests)
         own = [one for one in requests if one.connection not in foreign]

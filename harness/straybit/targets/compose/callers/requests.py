@@ -18,16 +18,16 @@ from straybit_faults.operation import OperationKind
 from straybit_faults.wire import Direction
 
 SETTLE_S = 0.2
-"""A call counts once it has been silent for this long. An error may follow its first reply."""
+"""How long a call must be silent before it counts. An error may follow its first reply."""
 MAX_OPEN_S = 60.0
 MAX_KEPT = 500
 """How many requests are kept of each kind and link."""
 
 _SUBSCRIPTIONS = frozenset({"consume", "subscribe", "psubscribe", "ssubscribe", "listen"})
-"""The verbs of AMQP, NATS, Redis and PostgreSQL."""
+"""The verbs that begin a subscription in AMQP, NATS, Redis and PostgreSQL."""
 _AMQP_CANCEL = b"\0\x3c\0\x1e"
 _ID = re.compile(r"(?<![^\W_])(?=[^\W\d_]*\d)[^\W_]+")
-"""A word with a digit."""
+"""Matches a word with a digit, which is taken for an id."""
 _WITHOUT_REPLY = (OperationKind.PUBLISH, OperationKind.ACKNOWLEDGE)
 
 
@@ -62,7 +62,7 @@ class _Connection:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether it has subscribed, or is blocked in a fetch."""
+        """Whether the connection has a subscription, or is blocked in a fetch."""
         unanswered = (call for call in self.pairing.calls if not call.replies)
         return bool(self.subscribed) or any(map(_is_fetch, unanswered))
 
@@ -77,7 +77,7 @@ class RequestLog:
         )
 
     def add(self, capture: Capture, *, now: float) -> None:
-        """Take the traffic since the last call."""
+        """Add newly captured traffic, and log each call that has ended."""
         for message in capture.messages:
             self._connections[message.link, message.connection].add(message)
         closed = {(end.link, end.connection): end.by for end in capture.closed}
@@ -107,7 +107,7 @@ class RequestLog:
             self._ended[caller, callee, request.kind].append(request)
 
     def requests(self, caller: str, *, since: float, until: float = math.inf) -> list[Request]:
-        """Return those that began in a period, in order."""
+        """Return a caller's requests that began in a period, in order."""
         own = (one for key, kept in self._ended.items() if key[0] == caller for one in kept)
         return sorted((one for one in own if since <= one.began < until), key=lambda one: one.began)
 
@@ -124,7 +124,10 @@ class RequestLog:
         until: float = math.inf,
         counts: Callable[[Request], bool] = lambda _: True,
     ) -> set[str]:
-        """Return the kinds that have succeeded in a period, and any subscription that is open."""
+        """Return the kinds of request that a caller has sent with success in a period.
+
+        A subscription counts if it is open now.
+        """
         requests = self.requests(caller, since=since, until=until)
         successes = (one for one in requests if one.callee in callees and not one.error)
         kinds = {one.kind for one in successes if counts(one)}
@@ -151,7 +154,10 @@ def _is_about_subscription(message: CapturedMessage) -> bool:
 
 
 def _ends_subscription(message: CapturedMessage) -> bool:
-    """A broker of AMQP cancels a consumer whose queue has gone with its node."""
+    """Return whether a message ends or refuses a subscription.
+
+    An AMQP broker cancels a consumer whose queue has gone with its node.
+    """
     is_reply = message.direction is Direction.DOWN
     if message.wire == "amqp":
         return message.kind == "close" or (
@@ -162,7 +168,10 @@ def _ends_subscription(message: CapturedMessage) -> bool:
 
 
 def _has_ended(call: CapturedCall, *, is_broken: bool) -> bool:
-    """A broker answers some requests only to refuse them, and may close the connection for that."""
+    """Return whether a call has got its reply, or needs none.
+
+    A broker answers some requests only to refuse them, and may close the connection for that.
+    """
     if call.status is ReplyStatus.ERROR or any(not one.part.is_preamble for one in call.replies):
         return True
     needs_no_reply = call.operation.kind in _WITHOUT_REPLY

@@ -19,9 +19,12 @@ from straybit_faults.proxy.events import OVERHEAD
 from straybit_faults.traffic import TrafficEvent
 
 TRACED_RUNS = 3
-"""What a service happens to ask during one run of an action is unlikely to come in all."""
+"""How often an action is run to find out which requests it causes.
+
+What a service happens to ask during one run is unlikely to come in all.
+"""
 MIN_REST_S = 0.1
-"""Between two runs of an action, in which a service shows what it asks by itself."""
+"""The shortest rest between two runs of an action, which shows what a service asks by itself."""
 MAX_UNPARSED_BYTES = 64 << 20
 
 
@@ -53,7 +56,10 @@ class CallerTraffic:
         return self.log
 
     def keep_up(self, since: float) -> None:
-        """Save the traffic for a later `read`, before the proxies drop it. That is much faster."""
+        """Fetch the traffic for a later `read`, before the proxies drop it.
+
+        That is much faster than parsing it.
+        """
         self._fetch()
         if self._unparsed_bytes > MAX_UNPARSED_BYTES:
             self.read(since)
@@ -68,15 +74,15 @@ class CallerTraffic:
         self._unparsed_bytes += sum(len(event.data) + OVERHEAD for event in own)
 
     def node_of(self, container: str) -> str:
-        """Return the name of a container in the log."""
+        """Return the node name under which the request log knows a container."""
         return node_of(container, list(self._services))
 
     def nodes_of(self, services: Collection[str]) -> set[str]:
-        """Return those of all containers of some services."""
+        """Return the node names of all containers of these services."""
         return {self.node_of(name) for name in self._services.names if service_of(name) in services}
 
     def bypassed(self, container: str) -> set[str]:
-        """Return the restarted services to which it has connected before they had a proxy again."""
+        """Return the restarted services that a container reached before their proxy was back."""
         proxies = self._services.proxies
         links = proxies.direct() if isinstance(proxies, Attachment) else ()
         return {link.callee for link in links if link.caller == service_of(container)}
@@ -111,7 +117,7 @@ class CallerTraffic:
 def without_ended(
     events: Sequence[TrafficEvent], since: float, *, is_known: Callable[[tuple[str, int]], bool]
 ) -> list[TrafficEvent]:
-    """Leave out the connections that both began and ended before a time.
+    """Return the events without those of connections that began and ended before `since`.
 
     With a connection for each page, parsing those can take longer than the recovery itself.
     One that `is_known` stays, or it would count as open for ever. It has another `open` event if

@@ -41,7 +41,10 @@ class FileReader:
     def __call__(
         self, *arguments: str, env: Mapping[str, str] = {}, stdin: IO[bytes] | None = None
     ) -> str:
-        """Return the output. `env` has more environment variables. Raises EngineError."""
+        """Run a compose command on the files, and return its output.
+
+        `env` has more environment variables. Raises EngineError.
+        """
         words = ["compose", *self.options, *arguments]
         try:
             return ask_docker(words, env=env, what=self.what, stdin=stdin)

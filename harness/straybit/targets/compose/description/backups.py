@@ -14,7 +14,7 @@ EVERYTHING = "everything"
 """The name of the entry for the whole application, unless a service or a group has it."""
 
 Commands = str | dict[str, str]
-"""One for the store's leader, or one for each of some services and groups, in their order."""
+"""A command for the store's leader, or one for each of some services and groups, in order."""
 
 
 class BackupSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -43,7 +43,7 @@ class BackupSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def commands(
         self, leader: str, groups: Mapping[str, Sequence[str]]
     ) -> dict[str, dict[str, str]]:
-        """Return the command of each service, by the three keys."""
+        """Return each service's command for `backup`, `restore_files` and `restore`."""
         written = {
             "backup": self.backup,
             "restore_files": self.restore_files,

@@ -16,11 +16,11 @@ from straybit_faults.names import suggest_alternatives
 
 EXAMPLE = "{worker: {requests: {db: [read, write]}}}"
 ANY = "any"
-"""Any request that is answered without an error, even a ping."""
+"""The kind for any request that is answered without an error, even a ping."""
 SUBSCRIBE = "subscribe"
-"""An open connection that waits for messages."""
+"""The kind for an open connection that waits for messages."""
 OTHER = "other"
-"""A request whose protocol does not say what it does, such as a script."""
+"""The kind for a request whose protocol does not say what it does, such as a script."""
 KINDS = ("read", "write", "publish", "fetch", "acknowledge", SUBSCRIBE, OTHER, ANY)
 
 _PORT_FIRST = re.compile(r":?(\d+(?:/.*)?)")
@@ -30,7 +30,10 @@ _LOCALHOST = "localhost"
 
 @dataclass(frozen=True)
 class Page:
-    """What a GET asks a service for. `host` is the name that it sends, and not where it goes."""
+    """A page that a GET asks a service for.
+
+    `host` is the name that the request sends, and not where it goes.
+    """
 
     port: int
     path: str = "/"
@@ -42,7 +45,7 @@ class Page:
 
     @classmethod
     def parse(cls, text: str) -> Page:
-        """Read `8000/health`, `shop.test:443/`, or a URL. Raises ValueError."""
+        """Parse a page such as `8000/health`, `shop.test:443/`, or a URL. Raises ValueError."""
         if match := _PORT_FIRST.fullmatch(text):
             text = f"{_LOCALHOST}:{match[1]}"
         url = urlsplit(text if re.match(r"\w+://", text) else f"//{text}")

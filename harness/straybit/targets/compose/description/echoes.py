@@ -22,7 +22,7 @@ _KEY_IN_BRACES = re.compile(r"""[{,]\s*["']?([\w.-]+)["']?:\s""")
 _NAME = r"""["']?[\w./-]+(?::[\w./-]+)*["']?"""
 _NAMES = re.compile(rf"(?:{_NAME}|\[\s*{_NAME}(?:\s*,\s*{_NAME})*\s*\])(?:\s+# .*)?\s*")
 _REQUIRED_VARIABLE = re.compile(r"(?<!\w)\$\{(\w+):?\?[^}]*\}")
-"""The author has written its name and its message for this very error."""
+"""Matches `${NAME:?message}`, which an error may quote: its author wrote it for that purpose."""
 
 _WORD = re.compile(r"[^\W_]+")
 _PROSE = re.compile(r"(?:[a-z]+|\d+)[:,.]?")

@@ -20,7 +20,10 @@ def read_env_file(path: Path) -> list[tuple[str, str]]:
 
 
 def read_env_files(paths: Sequence[Path]) -> list[tuple[str, str]]:
-    """Like `read_env_file`, for files of which a later one may use the variables of the earlier."""
+    """Return the (name, value) pairs in several env files, or an empty list on an error.
+
+    A later file may use the variables of the earlier ones.
+    """
     existing = [path.absolute() for path in paths if os.path.exists(path) and not path.is_dir()]  # noqa: PTH110 - it ignores files that this user may not see
     if not existing:
         return []
@@ -33,7 +36,10 @@ def read_env_files(paths: Sequence[Path]) -> list[tuple[str, str]]:
 
 @lru_cache(maxsize=64)
 def _ask_for_values(versions: Sequence[tuple[str, int]]) -> Sequence[tuple[str, str]]:
-    """Give each file to a service of its own, whose environment then has the values."""
+    """Ask compose for the variables in some env files, given as paths with their mtimes.
+
+    Each file goes to a service of its own, whose environment then has the values.
+    """
     paths = [path for path, _ in versions]
     services = {
         f"file-{number}": {"image": "none", "env_file": escape_dollars(path)}

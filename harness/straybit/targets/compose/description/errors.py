@@ -14,7 +14,7 @@ _NAME = re.compile(r"[\w./-]*")
 
 
 class DescriptionError(TargetError):
-    """A mistake at `path`, which has the keys below x-straybit."""
+    """A mistake in a description. `path` has the keys that lead to it, below x-straybit."""
 
     def __init__(self, message: str, path: Sequence[str] = ()) -> None:
         super().__init__(message)
@@ -22,19 +22,22 @@ class DescriptionError(TargetError):
 
 
 def shown(name: str) -> str:
-    """Return a name or a path for a message. Any other text may be a URL or a command."""
+    """Return a text for a message if it is a plain name or path, and otherwise a mask.
+
+    Any other text may be a URL or a command with a password.
+    """
     return gate.mask(name) if _NAME.fullmatch(name) else MASK
 
 
 def dotted(path: Sequence[str]) -> str:
-    """Return a place for a message, such as `stores.db.port`."""
+    """Join keys into a place for a message, such as `stores.db.port`."""
     return ".".join(map(shown, path))
 
 
 def unknown_key(
     place: str, path: Sequence[str], value: object, known: Collection[str]
 ) -> DescriptionError:
-    """Return the error for the last key of `path`, which has this value."""
+    """Return the error for an unknown key, which is the last of `path` and has `value`."""
     key = path[-1]
     if value is None:  # in braces, YAML makes such a key of the rest of a password with a comma
         message = f"{place} has a word that is none of its keys: {', '.join(known)}."

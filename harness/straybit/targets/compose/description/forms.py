@@ -63,7 +63,7 @@ def _mapping_as_meant(
 def fields_as_meant(
     values: dict[str, object], record: type[msgspec.Struct], path: Sequence[str]
 ) -> dict[str, object]:
-    """Return `as_meant` of each field of a record. A whole number may stand for a text.
+    """Return a record's values, each converted by `as_meant`. A whole number may stand for a text.
 
     Raises DescriptionError for an unknown key, and for a value that its type does not allow.
     """

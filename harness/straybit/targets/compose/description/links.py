@@ -18,7 +18,7 @@ Model = Mapping[str, Any]
 """A compose application, or one of its services."""
 
 UNKNOWN_PORT = 65_535
-"""Stands for the port of a link that only the callee's image knows."""
+"""The placeholder for a link's port if only the callee's image knows the port."""
 
 
 class ComposeLink(msgspec.Struct, frozen=True, order=True):

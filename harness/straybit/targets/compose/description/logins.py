@@ -1,4 +1,4 @@
-"""Logins in a description that YAML or compose reads differently from how they are written.
+"""Warn of logins in a description that YAML or compose reads differently from their spelling.
 
 These are warnings: the same spelling in the compose file may have given the server that login.
 """
@@ -27,7 +27,7 @@ _ESCAPED_DOLLAR = "\0"
 
 
 def find_changed_logins(model: Model, source: Source) -> Iterator[str]:
-    """Yield a warning for each such setting. It does not quote the value."""
+    """Yield a warning for each login that YAML or compose changes, without quoting it."""
     for section, name, settings in _entries_with_logins(model):
         for key in filter(settings.__contains__, _SETTINGS[section]):
             entry = source.find([KEY, section, name, key])
@@ -42,7 +42,10 @@ def find_changed_logins(model: Model, source: Source) -> Iterator[str]:
 
 
 def _entries_with_logins(model: Model) -> Iterator[tuple[str, str, Model]]:
-    """Yield the section, name and settings of each. `description_in` refuses all other forms."""
+    """Yield the section, name and settings of each entry of `stores` and `s3`.
+
+    Entries in any other form are skipped, since `description_in` refuses them.
+    """
     description = model.get(KEY)
     for section in _SETTINGS if isinstance(description, dict) else ():
         entries = model[KEY].get(section)

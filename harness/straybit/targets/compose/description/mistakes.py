@@ -16,7 +16,7 @@ _REDIRECTION = re.compile(r"\d*[<>]+&[\d-]+")
 
 
 def refuse(mistakes: Sequence[str]) -> None:
-    """Raise TargetError with all these lines, if there are any."""
+    """Raise a TargetError that lists the mistakes in a description, if there are any."""
     if len(mistakes) == 1:
         raise TargetError(f"{KEY}: {mistakes[0]}.")
     if mistakes:

@@ -13,7 +13,7 @@ from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.targets.compose.description.links import Model
 
 MAX_SOURCES = 20
-"""No more are checked, since each takes a container."""
+"""How many bind mounts are checked at most, since each check takes a container."""
 
 
 def bind_mounts_of(service: Model) -> dict[str, Model]:
@@ -75,5 +75,5 @@ def engine_lacks(source: Path, image: str) -> bool:
 
 
 def describe_move(service: str, folder: str) -> str:
-    """Say how the files in a container's folder get into a new mount there."""
+    """Return a sentence on how to move the files of a container's folder into a new mount."""
     return f'The steps under "Before the next `up`" move {folder} of {service} into it'

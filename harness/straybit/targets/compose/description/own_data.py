@@ -14,9 +14,10 @@ EXAMPLE = "{web: {exempt: [/app/cache]}}"
 
 
 class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """`exempt` has files, folders and tables (`FILE:TABLE`) that may be lost, or patterns.
+    """The settings of one service in `own_data`: what may be lost, and what must not.
 
-    `keep` has files, folders or patterns that must survive, although they look disposable.
+    `exempt` has files, folders and tables (`FILE:TABLE`) that may be lost, or patterns. `keep` has
+    files, folders or patterns that must survive, although they look disposable.
     """
 
     exempt: tuple[str, ...] = ()
@@ -24,7 +25,7 @@ class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def patterns(self) -> tuple[str, ...]:
-        """The same, as the paths of folders are compared."""
+        """The entries of `exempt` without a final slash, as the paths of folders are compared."""
         return tuple(pattern.rstrip("/") or pattern for pattern in self.exempt)
 
     def must_keep(self, path: str) -> bool:
@@ -39,7 +40,7 @@ class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def find_mistakes(
     own_data: Mapping[str, OwnDataSettings], *, is_copy: bool
 ) -> Iterator[DescriptionError]:
-    """Yield an error for each."""
+    """Yield an error for each mistake in `own_data`."""
     if own_data and not is_copy:
         message = (
             "own_data: straybit reads these files only in a copy. "

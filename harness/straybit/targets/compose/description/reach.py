@@ -24,7 +24,10 @@ class AllowedHost(NamedTuple):
 
 
 def parse_hosts(entries: Iterable[str]) -> list[AllowedHost]:
-    """Return each host once. Raises DescriptionError."""
+    """Parse the entries of `may_call`, and merge those of the same host.
+
+    Raises DescriptionError.
+    """
     ports: dict[str, set[int]] = defaultdict(set)
     for entry in entries:
         match = _ENTRY.fullmatch(entry.strip().lower())
@@ -42,7 +45,7 @@ def parse_hosts(entries: Iterable[str]) -> list[AllowedHost]:
 
 
 def describe_reach(entries: Iterable[str]) -> str:
-    """Return the warning for a copy that has these entries."""
+    """Return the warning that a copy may reach the hosts of `may_call`."""
     return (
         f"The copy may reach {', '.join(entries)}, with your real credentials. "
         "What it does there is real, also under a fault, and is not undone."

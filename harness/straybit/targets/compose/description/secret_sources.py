@@ -34,7 +34,11 @@ _PLACE_VARIABLE = re.compile(
     r"|(?:TABLE|SCHEMA|COLLECTION|BUCKET|QUEUE|TOPIC|STREAM)(?:_?NAME)?)$",
     re.IGNORECASE,
 )
-"""Advice names these places of data, and the judges tell them apart by their names."""
+"""Matches the names of variables that hold a place of data, such as a folder or a table.
+
+Their values must stay readable: advice names these places, and the judges tell them apart by their
+names.
+"""
 
 Variables = Sequence[tuple[str, str]]
 

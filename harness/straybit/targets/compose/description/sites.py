@@ -32,7 +32,7 @@ _OPERATORS = {"&&": " and ", "||": " or ", "!": " not "}
 
 @dataclass(frozen=True)
 class Site:
-    """The `proxy` passes the requests for `host` and below `path` on to `service`.
+    """A route on which `proxy` passes the requests for `host` and `path` on to `service`.
 
     Without a `host`, any name will do.
     """
@@ -91,7 +91,10 @@ def _is_proxy(name: str, service: Model, program: str) -> bool:
 
 
 def _usable(routes: Iterable[_Route]) -> list[_Route]:
-    """Replace each wildcard by something that it matches, and leave out other patterns."""
+    """Return the routes that can be requested, with an example in place of each wildcard.
+
+    Routes with other patterns are left out.
+    """
     usable = []
     for host_pattern, path_pattern in routes:
         host = re.sub(r"^\*\.", "www.", host_pattern.strip())
@@ -132,7 +135,11 @@ def _modernize(rule: str) -> str:
 
 
 def _read_rule(rule: str) -> list[_Route]:
-    """With other operators and quotes, a rule is an expression of Python. It is only parsed."""
+    """Return the routes of a Traefik rule, or none if it cannot be parsed.
+
+    With other operators and quotes, a rule is an expression of Python. It is only parsed, and never
+    run.
+    """
 
     def translate(token: re.Match[str]) -> str:
         is_string = token.lastindex is not None
@@ -146,7 +153,10 @@ def _read_rule(rule: str) -> list[_Route]:
 
 
 def _routes_of(node: ast.expr) -> list[_Route]:
-    """Any other condition counts as met. The proxy's answer will show whether it is."""
+    """Return the hosts and paths that a parsed rule matches.
+
+    Any other condition counts as met. The proxy's answer will show whether it is.
+    """
     match node:
         case ast.BoolOp(ast.Or(), operands):
             return [route for operand in operands for route in _routes_of(operand)][:MAX_ROUTES]

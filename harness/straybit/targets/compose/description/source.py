@@ -19,7 +19,7 @@ _MERGE_KEY = "<<"
 
 @dataclass(frozen=True, repr=False)
 class Scalar:
-    """A value as it is written.
+    """A YAML value as it is written in its file.
 
     `text` is what its quotes enclose. `spelling` also has these quotes, an anchor and a tag.
     """
@@ -32,7 +32,10 @@ class Scalar:
 
 @dataclass(frozen=True)
 class Entry:
-    """A key or an item. It has no `scalar` if its value is a list or a mapping."""
+    """The place of a key or an item in a YAML file, and its value as it is written.
+
+    It has no `scalar` if its value is a list or a mapping.
+    """
 
     file: Path
     line: int
@@ -40,12 +43,15 @@ class Entry:
 
     @property
     def place(self) -> str:
-        """Such as `line 6 of straybit.yaml`."""
+        """The entry's place for a message, such as `line 6 of straybit.yaml`."""
         return f"line {self.line} of {os.path.relpath(self.file)}"
 
 
 class Source:
-    """Some files, of which a later one overrides the earlier ones. Invalid files are ignored."""
+    """Finds keys in some YAML files, of which a later one overrides the earlier ones.
+
+    Invalid files are ignored.
+    """
 
     def __init__(self, files: Sequence[Path]) -> None:
         self._documents: list[tuple[Path, str, Node]] = []
@@ -82,7 +88,7 @@ def _descend(root: Node, path: Sequence[str]) -> tuple[Node, Node] | None:
 
 
 def _children(node: Node) -> Iterator[tuple[Node, Node]]:
-    """Yield keys and values. A mapping's own come before those that it merges."""
+    """Yield the keys and values of a YAML node, its own before those that it merges."""
     if isinstance(node, SequenceNode):
         yield from ((item, item) for item in node.value)
     elif isinstance(node, MappingNode):

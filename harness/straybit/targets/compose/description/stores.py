@@ -107,7 +107,10 @@ def find_mistakes(
 def _find_problems(
     name: str, store: StoreSettings, groups: _Groups, services: Collection[str]
 ) -> Iterator[str]:
-    """Yield the rest of a sentence that begins with the store's place."""
+    """Yield each mistake in a store's settings, as a sentence without its subject.
+
+    The caller puts the store's place in front, such as `stores.db`.
+    """
     if name == "S3":
         yield " has the name of the store behind `s3`. Rename it."
     if name not in groups and name not in services:

@@ -37,7 +37,7 @@ from straybit_faults.visit.templates import ENCODINGS, Placeholder, fill, placeh
 
 MAX_EXCERPT_WORDS = 16
 MAX_NODES = 100_000
-"""Aliases can make a short file huge."""
+"""How many values a visit may have at most. YAML aliases can make a short file huge."""
 
 _Path = tuple[str | int, ...]
 _PLACE_IN_ERROR = re.compile(r"(.*?)(?: - at `(?:key` in `)?\$(.*)`)?", re.DOTALL)
@@ -61,7 +61,7 @@ class VisitFile:
     lines: Mapping[_Path, int] = field(default_factory=dict, repr=False)
 
     def name_request(self, section: Section, index: int) -> str:
-        """Return a phrase such as: `POST /login` in line 6 of visit.yaml."""
+        """Return a request's name for a message, such as: `POST /login` in line 6 of visit.yaml."""
         send = gate.mask(self.visit.requests(section)[index].send)
         return f"`{send}` in {_place(self.path, self.lines, (section, index))}"
 
@@ -72,7 +72,10 @@ class VisitFile:
         return f"{sentence} (the reply begins with: {words})" if words else sentence
 
     def choose_variables(self, available: Mapping[str, str]) -> dict[str, str]:
-        """Return the variables that it uses, and keep them out of reports. Raises TargetError."""
+        """Return the variables that the visit uses, and keep their values out of reports.
+
+        Raises TargetError.
+        """
         chosen = {}
         for path, placeholder in _all_placeholders(self.visit):
             if name := placeholder.variable:
@@ -131,7 +134,7 @@ def load_visit(path: Path) -> VisitFile:
 
 
 def parse_visit(text: str, path: Path) -> VisitFile:
-    """Like `load_visit`, for a text that messages call `path`."""
+    """Parse and check the text of a visit, which messages call `path`. Raises TargetError."""
     lines: dict[_Path, int] = {}
     try:
         root = YAML(typ="base", pure=True).compose(text)
@@ -156,7 +159,10 @@ def _place(file: Path, lines: Mapping[_Path, int], path: _Path) -> str:
 
 
 def _to_builtins(node: Node, path: _Path, lines: dict[_Path, int]) -> object:
-    """Outside `json`, every value is a text, so `007` and `no` stay as they are written."""
+    """Convert a YAML node to lists, dicts and texts, and note each entry's line in `lines`.
+
+    Outside `json`, every value is a text, so `007` and `no` stay as they are written.
+    """
     if len(lines) > MAX_NODES or len(path) > 100:
         raise _MistakeError("there are too many values")
     if isinstance(node, SequenceNode):
@@ -192,7 +198,10 @@ def _convert(document: object) -> Visit:
 
 
 def _explain(error: str) -> _MistakeError:
-    """The library tells the place of a mistake only in its sentence."""
+    """Turn a validation error of msgspec into a mistake with a path and plainer words.
+
+    The library tells the place of a mistake only in its sentence.
+    """
     match = _PLACE_IN_ERROR.fullmatch(error)
     assert match is not None
     problem, path = match[1], []

@@ -65,7 +65,7 @@ class FilesBefore:
     """The files that have appeared around a backup, which need only be back if a row names them."""
 
     def until_disaster(self, now: Census) -> FilesBefore:
-        """Return the files that are still the same, which a restore must bring back."""
+        """Return this record with only the unchanged files, which a restore must bring back."""
         census = self.census
         resting = {path for path in self.resting if now.files.get(path) == census.files[path]}
         new = now.files.keys() - census.files.keys()

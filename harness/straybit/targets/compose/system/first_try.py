@@ -30,7 +30,10 @@ _PRINT_MISSING = 'for program in {}; do command -v "$program" >/dev/null || echo
 
 
 def check_text(model: Model, description: Description, *, skips_blanks: bool) -> dict[str, str]:
-    """Raise TargetError with every mistake that needs no container. Return what stays untested."""
+    """Check a description for the mistakes that show without any container.
+
+    Raise TargetError with all of them. Return a line for each service that stays untested.
+    """
     as_written = description_as_written(model)
     untested = blanks.find_untested(as_written, description.groups)
     mistakes = []
@@ -73,7 +76,10 @@ def _await_login(store: DrivenStore, timeout_s: float) -> str:
 
 
 def _find_blank_keys(host: ComposeHost) -> dict[str, str]:
-    """A test server may really have these keys, so they only count if it refuses them."""
+    """Return a line for each S3 endpoint that still has the placeholders for its keys.
+
+    A test server may really have these keys, so they only count if it refuses them.
+    """
     endpoints = host.s3_endpoints
     words = " and ".join(blanks.BLANK_KEYS)
     return {
@@ -84,7 +90,10 @@ def _find_blank_keys(host: ComposeHost) -> dict[str, str]:
 
 
 def _leave_out(host: ComposeHost, endpoints: Mapping[str, str]) -> bool:
-    """Go on without these endpoints and the servers behind them, if anything else is described."""
+    """Stop testing these S3 endpoints and their servers, and return whether that worked.
+
+    Nothing changes if the description would have nothing else to test.
+    """
     description = host.services.description
     untested: dict[str, str] = {}
     for service, line in endpoints.items():

@@ -28,7 +28,7 @@ from straybit_faults.disk.private.protocol import CutResult, DiskUsage
 from straybit_faults.disk.protocol import NodeMounts
 
 NO_SPACE = re.compile("no space left on device|ENOSPC", re.IGNORECASE)
-"""The text and the name of the error that Linux returns."""
+"""Matches the text and the name of Linux's error for a full disk."""
 
 
 @contextmanager
@@ -43,7 +43,10 @@ def explaining(fault: str) -> Iterator[None]:
 
 
 class ContainerDisks(NodeDisks):
-    """See `NodeDisks`. Raises FlipIdError, before any change, if these must not have the fault."""
+    """The private disks of the containers that one fault hits.
+
+    The constructor raises FlipIdError, before any change, if they must not have the fault.
+    """
 
     def __init__(
         self, system: ComposeSystem, members: Sequence[str], fault: str, *, halts: bool
@@ -63,7 +66,10 @@ class ContainerDisks(NodeDisks):
         self.nodes = tuple(map(host.node_of, self._containers))
 
     def _find_mounts(self, containers: Sequence[str]) -> Mapping[str, NodeMounts]:
-        """Return those of each container with private disks. Refuse if one of these has none."""
+        """Return the mounts of each container that has private disks.
+
+        Refuse the fault if one of `containers` has none.
+        """
         self._disks.require_volumes(*containers)
         return self._disks.nodes()
 
@@ -79,7 +85,7 @@ class ContainerDisks(NodeDisks):
         return self._disks.private.agent
 
     def _volumes_of(self, node: str) -> dict[str, str]:
-        """Return the mount point of each volume."""
+        """Return the mount point of each private volume of a node."""
         mounts = self._mounts[container_of(node)]
         return {volume: point for point, volume in mounts.items() if volume}
 
@@ -175,7 +181,11 @@ class ContainerDisks(NodeDisks):
 
     @override
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
-        """See NodeDisks. A pattern in `checks` or `notices` counts, unless it matches anyway."""
+        """Return a log line or an exit since a time that shows a full disk, or "".
+
+        With `is_alone`, a pattern in `checks` or `notices` counts too, unless it also matches
+        without a fault.
+        """
         description = self._services.description
         for name in self._disks.users_of(self._volumes):
             usual, new = self._host.logs.split(name, since=since)

@@ -10,7 +10,7 @@ from straybit.targets.compose.evidence.recent_logs import quote_logs
 from straybit.targets.compose.network.node_names import container_of
 
 START_UP_S = 30.0
-"""This much of the beginning of a log shows what a node logs at every start."""
+"""How many seconds at the beginning of a log count as what a node logs at every start."""
 
 
 class NodeLogs:

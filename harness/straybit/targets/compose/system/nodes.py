@@ -29,7 +29,7 @@ SAMPLE_INTERVAL_S = 0.25
 
 
 def compose_system(host: ComposeHost, send: Send | None, setup: SystemSetup) -> ComposeSystem:
-    """Return the right kind of system for a compose file."""
+    """Return the system for a compose file: a cluster, or services driven by traffic."""
     if host.services.description.describes_cluster or send is None:
         return ComposeNodes(host, send, setup)
     return ComposeSystem(host, send, setup)
@@ -72,7 +72,10 @@ class ComposeNodes(ComposeSystem):
     @override
     @contextmanager
     def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
-        """See Managed. The nodes may overwrite a wrong value at any time."""
+        """Read the state in the background during the block, and pass each sample to `keep`.
+
+        The nodes may overwrite a wrong value at any time.
+        """
         has_ended = threading.Event()
 
         def sample() -> None:

@@ -17,12 +17,15 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.waiting import waiting_for
 
 SILENT_WAIT_S = 10.0
-"""If the nodes are not healthy after this long, the user is told what is missing."""
+"""How long to wait for healthy nodes before telling the user what is missing."""
 START_POLL_S = 0.3
 
 
 class Readiness:
-    """Each wait returns what is still wrong. `within_s` can shorten the time that a start may take.
+    """Waits until the nodes of an application work, and returns what is still wrong.
+
+    `within_s` can shorten the time that a start may take. `within_s` can shorten the time that a
+    start may take.
 
     `try_uploads` returns the failures of S3. Methods raise BackendError.
     """
@@ -61,7 +64,10 @@ class Readiness:
             return wait(timeout_s - SILENT_WAIT_S)
 
     def _has_dead_node(self) -> bool:
-        """A container without any check of its health may be a job."""
+        """Return whether a container that has a health check is dead.
+
+        A container without any check of its health may be a job.
+        """
         return any(map(self._health.has_command, find_dead(self._services)))
 
     def await_restart(self) -> tuple[str, ...]:

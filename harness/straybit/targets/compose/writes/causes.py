@@ -26,7 +26,7 @@ class LostWrites:
     stopped: Collection[str]
     """The services that a fault has stopped."""
     hops: Mapping[str, Sequence[Hop]] | None = None
-    """By key; None unless the whole traffic was recorded."""
+    """The hops of each key, or None unless the whole traffic was recorded."""
     holders: Mapping[str, Collection[Holder]] = field(default_factory=dict)
     """Where each key is now."""
     losses: Mapping[str, Sequence[FileLoss]] = field(default_factory=dict)
@@ -39,7 +39,7 @@ class LostWrites:
     """The stores that have lost straybit's own writes, too, and their services."""
     reads_all: bool = False
     is_unreadable: bool = False
-    """Whether their reads have only failed. Then nothing but a damaged file explains that."""
+    """Whether the reads of the keys have only failed, which only a damaged file explains."""
     uses_celery: bool = False
     """Whether the worker of the way runs Celery."""
     suggest_volumes: SuggestVolumes = suggest_volumes
@@ -56,7 +56,7 @@ class LostWrites:
 
     @property
     def _row(self) -> Holder | None:
-        """The usual place that still has most of them."""
+        """The usual place of a write, such as a table, that still has most of the lost keys."""
         counts = Counter(one for key in self.keys for one in self.holders.get(key, ()))
         usual = (one for one, count in counts.most_common() if count > len(self.keys) / 2)
         return next((one for one in usual if one in self.way.holders), None)
@@ -85,7 +85,10 @@ class LostWrites:
         )
 
     def _unsynced_file(self, kept: KeptFile, loss: FileLoss) -> Cause:
-        """The way in which a file is written decides whether a sync would be enough."""
+        """Return the cause for a file that has lost unsynced data.
+
+        The way in which the file is written decides whether a sync would be enough.
+        """
         file = _path_of(kept)
         if kept.role is FileRole.RENAMED and loss.is_empty:  # its content was not synced
             return writes.unsynced_before_rename(file)
@@ -98,7 +101,10 @@ class LostWrites:
         return writes.unsynced_append(file)
 
     def _rewritten(self) -> Cause | None:
-        """A file that has lost its old content may have grown again since."""
+        """Return the cause if a file that is overwritten in place has lost its content.
+
+        A file that has lost its old content may have grown again since.
+        """
         for kept in (one for one in self.way.files if one.place is Place.MOUNT):
             has_shrunk = kept in self.shrunk
             if has_shrunk or (kept.role is FileRole.REWRITTEN and self.has_lost_old):

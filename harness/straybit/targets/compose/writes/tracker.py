@@ -25,7 +25,10 @@ from straybit_faults.disk.census_protocol import FileTraits
 
 
 class IdTracker:
-    """Looks at the traffic, the stores and the files. Methods raise BackendError and ProxyError."""
+    """Finds the ids of writes in the traffic, the stores and the files of an application.
+
+    Methods raise BackendError and ProxyError.
+    """
 
     def __init__(
         self,
@@ -42,7 +45,7 @@ class IdTracker:
 
     @property
     def containers(self) -> list[str]:
-        """Those that are no stores."""
+        """The containers that are not stores."""
         return [name for name in self._services.names if not is_store(self._services, name)]
 
     @property
@@ -71,7 +74,7 @@ class IdTracker:
             self._first_event = event.seq + 1
 
     def read_hops(self) -> tuple[dict[str, list[Hop]], bool]:
-        """Return those of each key since then, and whether the recording is complete."""
+        """Return the hops of each key in the recorded traffic, and whether that is complete."""
         events = self._links.server.traffic(self._first_event).passages
         is_complete = not (events and 0 < self._first_event < events[0].seq)
         of_services = (event for event in events if link_ends(event.proxy)[0] != TEST)
@@ -104,7 +107,7 @@ class IdTracker:
     # -- the files ---------------------------------------------------------------------------------
 
     def take_censuses(self) -> dict[str, Census]:
-        """Return that of each container that has one. Only a copy is read."""
+        """Return the file census of each container that has one. Only a copy is read."""
         names = self.containers if self._services.copy else ()
         results = self._own_data.take_censuses(names).items()
         return {name: census for name, census in results if isinstance(census, Census)}
@@ -112,7 +115,7 @@ class IdTracker:
     def examine(
         self, paths: Mapping[str, Sequence[str]], write: Callable[[], object], text: str
     ) -> dict[str, dict[str, FileTraits]]:
-        """Return how `write` changes some files of each container, and which then have a text."""
+        """Return how `write` changes some files of each container, and whether they get `text`."""
         traits: dict[str, dict[str, FileTraits]] = {name: {} for name in paths}
         with ExitStack() as stack:
             readers = {}
@@ -128,7 +131,7 @@ class IdTracker:
         return traits
 
     def measure(self, files: Collection[KeptFile]) -> dict[KeptFile, int]:
-        """Return the size of each that is written in place, as far as it can be read."""
+        """Return the size of each file that is written in place, as far as it can be read."""
         sizes = {}
         for file in (one for one in files if one.role.is_in_place):
             with suppress(BackendError), self._own_data.open_reader(file.container) as reader:

@@ -69,20 +69,20 @@ class KeptFile(NamedTuple):
     place: Place
 
     def covers(self, path: str) -> bool:
-        """Return whether a file is a part of it."""
+        """Return whether a path is this file, its write-ahead log, or inside this folder."""
         if self.role is FileRole.FOLDER:
             return path.startswith(f"{self.path}/")
         has_log = self.role is FileRole.SQLITE
         return path == self.path or (has_log and path == f"{self.path}-wal")
 
     def contains(self, other: KeptFile) -> bool:
-        """Return whether it is a folder above the `other`."""
+        """Return whether this is a folder that holds the `other`."""
         return self != other and self.container == other.container and self.covers(other.path)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Way:
-    """The `hops` of an id without a fault, and where it stays when all is done."""
+    """The way of a write without a fault: its `hops`, and where its id stays in the end."""
 
     hops: Sequence[Hop] = ()
     holders: Collection[Holder] = ()
@@ -95,13 +95,13 @@ class Way:
 
     @property
     def delivery(self) -> Hop | None:
-        """The hop on which a worker gets it from a queue."""
+        """The hop on which a worker gets the id from a queue."""
         first = self.first
         received = (hop for hop in self.hops if not hop.is_sent)
         return next((hop for hop in received if first and hop.service != first.service), None)
 
     def describe(self) -> str:
-        """Return a phrase, or an empty string if nothing was seen."""
+        """Return a phrase on where a write goes, or an empty string if nothing was seen."""
         plain = [one for one in self.files if one.role is not FileRole.SQLITE]
         files = [one for one in plain if not any(other.contains(one) for other in plain)]
         places = sorted(map(str, self.holders))[:3]
@@ -113,7 +113,7 @@ class Way:
 
 
 def find_hops(events: Iterable[TrafficEvent], stores: Collection[str]) -> dict[str, list[Hop]]:
-    """Return those of each key in their order. `stores` are services."""
+    """Return the hops of each key in some traffic, in their order. `stores` are services."""
     hops: dict[str, dict[Hop, None]] = defaultdict(dict)
     for event in events:
         service, store = link_ends(event.proxy)
@@ -124,13 +124,13 @@ def find_hops(events: Iterable[TrafficEvent], stores: Collection[str]) -> dict[s
 
 
 def find_changed(before: Census, after: Census) -> list[str]:
-    """Return the plain files that were written, and are no new ones."""
+    """Return the plain files that existed in one census, and have changed by the next."""
     files = after.files.items()
     return [path for path, now in files if before.files.get(path, now) != now][:MAX_EXAMINED_FILES]
 
 
 def find_new_folders(name: str, before: Census, after: Census, writes: int) -> Iterator[KeptFile]:
-    """Yield those that have got a file for most writes, the busiest first.
+    """Yield the folders that have got a new file for most writes, the busiest first.
 
     A temporary file is gone by now.
     """
@@ -153,7 +153,10 @@ def find_kept_files(
 
 
 def without_logs(files: Sequence[KeptFile], *, has_holders: bool) -> list[KeptFile]:
-    """Sort them. A file that only has the id may be a log, unless nothing else keeps it."""
+    """Return the files, the most telling first, without those that may be mere logs.
+
+    A file that only has the id may be a log, unless nothing else keeps the id.
+    """
     others = [one for one in files if not one.role.is_in_place]
     chosen = others if others or has_holders else files
     return sorted(chosen, key=lambda one: list(FileRole).index(one.role))

@@ -40,7 +40,7 @@ class UpdateDisposal(Disposal):
             yield path, FileFate.MOVED if is_elsewhere else fate
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
-        """Return the ruling on one file, or without a `trace` maybe a question."""
+        """Return the ruling on a changed file, or a question if that needs a restart's trace."""
         if fate is FileFate.MOVED:
             return Ruling()
         if self._is_of_program(path) and not self.must_keep(path):
