@@ -121,7 +121,7 @@ def test_no_client_is_one_line(monkeypatch, tmp_path):
         ("write /var/lib/docker/x: no space left on device", "the disk is full"),
         (
             "Error response from daemon: No such image: straybit:0.1.0",
-            "make it with `straybit image`",
+            "build or pull that image",
         ),
         (
             "Cannot connect to the Docker daemon at unix:///x. Is the docker daemon running?",

@@ -49,12 +49,9 @@ OWN_CLIENTS: WeakSet[docker.APIClient] = WeakSet()
 
 _NO_RANGE = "the engine has no address range left: remove networks that are not in use"
 _HINTS = (
-    ("no such image", "make it with `straybit image`"),
-    (
-        "pull access denied",
-        "make it with `straybit image`, or name one in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE",
-    ),
-    ("manifest unknown", "name one that exists in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
+    ("no such image", "build or pull that image"),
+    ("pull access denied", "check the image's name, and then build it or run `docker login`"),
+    ("manifest unknown", "check the image's tag"),
     (
         "no configuration file provided",
         "go to the folder of the compose file, or name it with {file_option}",
