@@ -1,12 +1,13 @@
-"""A fault-injection chaos harness for pytest.
+"""The harness, and the names that tests use.
 
-straybit damages the messages, disks and network of a cluster, or of a sealed copy of a compose
-application. Its tests assert that checksums detect the damage, that no data is lost, and that
-recovery stays within budget.
+straybit is a fault-injection chaos harness for pytest: it damages a cluster, or a sealed copy of
+your compose application, and reports what was lost and what did not recover.
 
-This package is the harness, and exports the names that tests use. Its core is `chaos`, the systems
-under test are in `targets`, and the entry points are `pytest_plugin` and `cli`.
+The core is `chaos`, and the systems under test are in `targets`.
+The entry points are `pytest_plugin` and `cli`.
 `straybit_faults` has the proxy and the protocols, and `straybit_nodes` the model of S3.
+
+`straybit test` imports this package before pytest does, hence PYTEST_DONT_REWRITE.
 """
 
 from __future__ import annotations

@@ -18,7 +18,8 @@ from straybit_faults.names import suggest_alternatives
 __all__ = ["main"]
 
 COMMANDS = {
-    "init": "write a suite of chaos tests to a folder, to run and to adapt",
+    "test": "test a sealed copy of your compose application, and say what it loses",
+    "init": "only draft the tests, to adapt them before they run",
     "doctor": "say what this machine can run, and what is missing",
     "check": "find what has no checksum: in a compose file, a system or a command",
     "report": "write the files of any run again, or merge several runs",
@@ -46,7 +47,7 @@ COMMANDS = {
 `straybit --help` reads this table and imports none of them.
 """
 SECTIONS = {
-    "Start here": ("init", "doctor"),
+    "Start here": ("test", "init", "doctor"),
     "Test a cluster, and read the results": ("check", "report", "diff", "replay"),
     "Tools": (),
     "Test an application": ("disrupt", "follow", "links"),
@@ -63,6 +64,15 @@ SECTIONS = {
     ),
 }
 """The sections of `straybit --help`, in the order of the manual. "Tools" gets the rest."""
+_HELP = """\
+straybit is a fault-injection chaos harness for pytest: it damages a cluster, or a sealed copy of
+your compose application, and reports what was lost and what did not recover.
+
+Run `straybit test` beside your compose file, or `straybit demo` without one.
+
+Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
+(an invalid trial, wrong usage, or something missing on this machine), 130 after Ctrl-C.
+"""
 _NO_ARGUMENTS = getattr(click.exceptions, "NoArgsIsHelpError", ())
 """The exception that a click group raises if no command is given.
 
@@ -102,20 +112,12 @@ class _LazyGroup(click.Group):
 
 @click.group(
     cls=_LazyGroup,
+    help=_HELP,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
 )
 @click.version_option(package_name="straybit")
 def cli() -> None:
-    """A fault-injection chaos harness for pytest.
-
-    Describe your cluster in a few lines, and straybit damages its messages, disks and network.
-    The tests assert that checksums catch it, that nothing is lost, and that it recovers in time.
-
-    `straybit init --file compose.yaml` writes the tests, and `pytest chaos-tests` runs them.
-
-    Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
-    (an invalid trial, wrong usage, or something missing on this machine), 130 after Ctrl-C.
-    """
+    """Prepare any command."""
     # Exclude the modules imported so far from garbage collection, which would slow the exit.
     gc.freeze()
 

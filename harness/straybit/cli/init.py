@@ -2,47 +2,26 @@
 
 from __future__ import annotations
 
-import os
 import shlex
-from collections.abc import Iterable, Mapping
-from contextlib import closing
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
 
 from straybit.backends.bundled import bundled_path
-from straybit.backends.containers.engine import find_engine
 from straybit.cli._applications import say
-from straybit.cli._errors import one_line
+from straybit.cli._draft import draft_suite, print_findings, write_files
+from straybit.cli._project import Project, files_option, find_project
 from straybit.disk import replace_files
+from straybit.inputs.suite_files import FOLDER
 from straybit.quoting import gate
-from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.description import FOR_KEY, KEY, Description
-from straybit.targets.compose.description.own_file import split_files
-from straybit.targets.compose.description.unusable import why_empty, why_unreadable
-from straybit.targets.compose.drafting.data_places import as_json, describe_places
-from straybit.targets.compose.drafting.description import DescriptionDraft
-from straybit.targets.compose.drafting.draft import SuiteDraft
-from straybit.targets.compose.drafting.risks import list_precautions, list_risks
-from straybit.targets.compose.drafting.seen import SeenApplication
-from straybit.targets.compose.drafting.watch import watch_application
-from straybit_faults.client import ProxyError
+from straybit.targets.compose.drafting.data_places import as_json
+from straybit.targets.compose.drafting.risks import list_precautions
 
 SUITE = "examples/chaos"
 SUFFIXES = (".py", ".ini", ".md")
 """The suite's own files. In a checkout, its folder may also hold caches and reports."""
 
-TESTS = "test_chaos.py"
-SETTINGS = "pytest.ini"
-DESCRIPTION = "straybit.yaml"
-_SETTINGS_TEXT = """\
-[pytest]
-# -v names each test, and quotes what detected its fault. With -rN, straybit's answer comes last.
-addopts = -v -rN
-straybit_target = {target}
-# Derive these from your clients' timeouts.
-straybit_budgets = detected=2s,recovered={recovered_s}s
-"""
 STORM = "test_storm.py"
 _STORM_TEXT = '''\
 """A short storm. With --straybit-backend=sim, the same seed gives the same history."""
@@ -58,63 +37,74 @@ def test_a_storm_does_no_harm(cluster):
 
 
 @click.command("init")
-@click.argument("folder", type=click.Path(path_type=Path, file_okay=False), default="chaos-tests")
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False), required=False)
+@files_option
 @click.option(
-    "-f",
-    "--file",
-    type=click.Path(path_type=Path, exists=True, dir_okay=False),
-    help="Write the suite for the services of this compose file, instead of the model of S3.",
+    "--model",
+    is_flag=True,
+    help="Write the suite for straybit's model of S3, even if there is a compose file.",
 )
 @click.option(
     "--in-place",
     is_flag=True,
-    help="With --file: attach to your own containers instead of a copy, now and in the tests.",
+    help="Attach to your own containers instead of a copy, now and in the tests.",
 )
 @click.option(
     "--may-pause",
     is_flag=True,
-    help="With --file: if your containers never rest, pause them for the last pass of the copy.",
+    help="If your containers never rest, pause them for the last pass of the copy.",
 )
 @click.option(
     "--data-json",
     type=click.Path(path_type=Path, dir_okay=False, writable=True),
-    help="With --file: also write to FILE where the application keeps its data. It replaces FILE.",
+    help="Also write to FILE where the application keeps its data. It replaces FILE.",
 )
 def command(
-    folder: Path,
-    file: Path | None,
+    folder: Path | None,
+    files: Sequence[Path],
     *,
+    model: bool,
     in_place: bool,
     may_pause: bool,
-    data_json: Path | None = None,
+    data_json: Path | None,
 ) -> None:
-    """Write the chaos suite to FOLDER (default: chaos-tests).
+    """Draft the tests of your compose application in FOLDER (default: chaos-tests).
 
-    The suite has tests of MD5, CRC and recovery budgets, and a short storm.
-    With --file, straybit starts a sealed copy of the application, sees who talks to whom, and
-    describes that in FOLDER/straybit.yaml. For a store that it knows, it finds the settings of a
-    driver, and tries them. Your own containers are only read.
+    straybit finds the compose files as `docker compose` does. It starts a sealed copy of the
+    application, sees who talks to whom and where the data is, and describes that in
+    FOLDER/straybit.yaml. Your own containers are only read.
     If FOLDER has that description and no tests, it only drafts the tests.
     If another of the suite's files exists already, nothing is written, and the exit code is 2.
+
+    Without any compose file, or with --model, it writes the chaos suite for straybit's model of S3:
+    tests of MD5, CRC and recovery budgets, and a short storm.
     """
-    if data_json and (in_place or file is None):
-        mistake = "works only without --in-place" if in_place else "needs --file"
-        raise click.UsageError(f"--data-json {mistake}.")
-    if data_json and not (data_json.parent.is_dir() or data_json.parent == folder):
-        raise click.UsageError(f"--data-json: there is no folder {data_json.parent}.")
-    if file is not None:
-        _draft_suite(folder, file, in_place=in_place, may_pause=may_pause, data_json=data_json)
-    elif in_place or may_pause:
-        raise click.UsageError("--in-place and --may-pause need --file.")
+    needs_application = in_place or may_pause or data_json
+    if model and (files or needs_application):
+        raise click.UsageError("--model cannot be used with other options.")
+    if model:
+        _copy_suite(folder or Path(FOLDER))
+        return
+
+    project = find_project(folder, files)
+    if project.files or project.is_described:
+        _draft_suite(project, in_place=in_place, may_pause=may_pause, data_json=data_json)
+    elif needs_application:
+        raise click.UsageError(
+            "--in-place, --may-pause and --data-json need a compose file, and there is none in "
+            "this folder or above it. Name it with --file."
+        )
     else:
-        _copy_suite(folder)
+        click.echo("There is no compose file in this folder or above it.")
+        _copy_suite(project.folder)
 
 
 def _copy_suite(folder: Path) -> None:
     sources = sorted(path for path in bundled_path(SUITE).iterdir() if path.suffix in SUFFIXES)
     contents = {source.name: source.read_bytes() for source in sources}
-    _write_files(folder, contents | {STORM: _STORM_TEXT.encode()})
+    write_files(folder, contents | {STORM: _STORM_TEXT.encode()})
     pytest = f"pytest {shlex.quote(str(folder))}"
+    click.echo("This suite tests straybit's model of S3. For your own application, use --file.")
     click.echo(f"Run it on processes:\n  {pytest}")
     click.echo("or in containers, behind Toxiproxy:")
     click.echo("  straybit image")
@@ -122,102 +112,22 @@ def _copy_suite(folder: Path) -> None:
 
 
 def _draft_suite(
-    folder: Path, file: Path, *, in_place: bool, may_pause: bool, data_json: Path | None
+    project: Project, *, in_place: bool, may_pause: bool, data_json: Path | None
 ) -> None:
-    description_file = folder / DESCRIPTION
-    is_described = os.path.lexists(description_file)
-    _refuse_existing(folder, [TESTS] if is_described else [SETTINGS, TESTS])  # before attaching
-    with one_line(ProxyError), closing(find_engine()) as engine:
-        compose_file = _compose_file_of(file)
-        if is_described:
-            _require_description(description_file, compose_file)
-        application = Application(engine, [str(description_file if is_described else compose_file)])
-        seen = watch_application(application, say, in_place=in_place, may_pause=may_pause)
-        taken = Description.__struct_fields__ if is_described else application.model.get(KEY) or ()
-        description = DescriptionDraft(seen, taken)
-        draft = SuiteDraft(seen, description)
-        for sentence in draft.omissions:
-            say(sentence)
-        if not draft.source():
-            raise ValueError(
-                "Nothing was written, because no test fits: no service listens on a port, uses a "
-                "store or has a `healthcheck`. If the services talk to each other, try again "
-                "while the application is in use."
-            )
+    if data_json and in_place:
+        raise click.UsageError("--data-json works only without --in-place.")
+    if data_json and not (data_json.parent.is_dir() or data_json.parent == project.folder):
+        raise click.UsageError(f"--data-json: there is no folder {data_json.parent}.")
 
-    texts = {
-        SETTINGS: _SETTINGS_TEXT.format(target=DESCRIPTION, recovered_s=draft.recovery_budget_s),
-        DESCRIPTION: description.text(os.path.relpath(compose_file, folder.resolve())),
-        TESTS: draft.source(),
-    }
-    kept = [name for name in (SETTINGS, DESCRIPTION) if os.path.lexists(folder / name)]
-    _write_files(folder, {name: text.encode() for name, text in texts.items() if name not in kept})
-    if data_json and not seen.description.copy:
+    draft = draft_suite(project, in_place=in_place, may_pause=may_pause)
+    if data_json and not draft.seen.description.copy:
         say(f"{data_json} was not written, because straybit lists the data only in a copy.")
     elif data_json:
-        replace_files(data_json.parent, {data_json.name: as_json(seen.data_places)})
+        replace_files(data_json.parent, {data_json.name: as_json(draft.seen.data_places)})
         click.echo(f"Wrote {data_json}")
-    _summarize(folder, seen, description)
 
-
-def _summarize(folder: Path, seen: SeenApplication, description: DescriptionDraft) -> None:
-    if blanks := list(description.blanks()):
-        click.echo(f"Replace these words in {folder / DESCRIPTION}:")
-        for blank in blanks:
-            click.echo(f"  {gate.quote(blank)}")
-        click.echo("Until then, the tests of these services cannot run.")
-        click.echo(f"More tests may fit after that. To get them, delete {TESTS}, and repeat init.")
-    for line in (*description.callers.describe_checks(), *description.callers.describe_unchecked()):
-        click.echo(line)
-    for line in seen.gaps:
-        if line not in seen.risks:
-            click.echo(gate.quote(line))
-    if seen.data_places:
-        click.echo("Where the application keeps its data:")
-        for line in describe_places(seen.data_places):
-            click.echo(f"  {gate.quote(line)}")
-    if seen.data_places:
-        click.echo(
-            "  Only what is there now can be tested. If that lacks uploads or rows, add some."
-        )
-    if risks := list_risks(seen):
-        click.echo("These risks show without any test, worst first:")
-        for risk in risks:
-            click.echo(f"  {gate.quote(risk)}")
-    for line in list_precautions(seen):
+    print_findings(draft, project)
+    for line in list_precautions(draft.seen):
         click.echo(gate.quote(line))
-    click.echo("Then run the suite:" if blanks else "Run the suite:")
-    click.echo(f"  pytest {shlex.quote(str(folder))}")
-
-
-def _compose_file_of(file: Path) -> Path:
-    """Return the compose file that a file is, or describes."""
-    (compose_file,), _ = split_files([str(file)])
-    return Path(compose_file).resolve()
-
-
-def _require_description(file: Path, compose_file: Path) -> None:
-    """Refuse an existing file, unless it is `compose_file` or describes it."""
-    described = _compose_file_of(file)
-    if described == compose_file:
-        return
-    reason = f"It describes {os.path.relpath(described)}. Name another folder."
-    if described == file.resolve():
-        problem = why_unreadable(file) or why_empty(file) or f"has no top-level {FOR_KEY}."
-        reason = f"It {problem} Correct it, or name another folder."
-    raise click.UsageError(f"{file.parent} already has {file.name}; nothing was written. {reason}")
-
-
-def _refuse_existing(folder: Path, names: Iterable[str]) -> None:
-    if existing := [name for name in names if os.path.lexists(folder / name)]:
-        raise click.UsageError(
-            f"{folder} already has {', '.join(existing)}; nothing was written. Name another folder."
-        )
-
-
-def _write_files(folder: Path, contents: Mapping[str, bytes]) -> None:
-    _refuse_existing(folder, contents)
-    folder.mkdir(parents=True, exist_ok=True)
-    replace_files(folder, contents)
-    for name in contents:
-        click.echo(f"Wrote {folder / name}")
+    click.echo("\nThen run the suite:" if any(draft.description.blanks()) else "\nRun the suite:")
+    click.echo(f"  straybit test {shlex.quote(str(project.folder))}")

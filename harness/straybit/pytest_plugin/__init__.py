@@ -19,6 +19,7 @@ from straybit.pytest_plugin import (
     attempts,
     guarding,
     masking,
+    other_suites,
     reports,
     summary,
     update_from,
@@ -124,6 +125,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(workers, "straybit-workers")
     config.pluginmanager.register(with_writes, "straybit-with-writes")
     config.pluginmanager.register(update_from, "straybit-update-from")
+    config.pluginmanager.register(other_suites, "straybit-other-suites")
     config.pluginmanager.register(guarding, "straybit-guarding")
     config.pluginmanager.register(masking, "straybit-masking")
     config.pluginmanager.register(Progress(config), "straybit-progress")
@@ -159,5 +161,7 @@ def pytest_report_collectionfinish(config: pytest.Config, items: list[pytest.Ite
     names = ("defences", "backend") if is_reference else ("target",)
     settings = [f"{name} {setting(config, name)}" for name in names]
     settings.append(f"seed {config.stash[SEED]}")
+    if not is_reference:
+        return f"straybit: {', '.join(settings)}"
     tests = "1 test uses" if count == 1 else f"{count} tests use"
     return f"straybit: {', '.join(settings)}; {tests} a cluster"

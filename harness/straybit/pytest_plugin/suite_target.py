@@ -18,6 +18,7 @@ import pytest
 from _pytest.config.findpaths import load_config_dict_from_file  # pytest has no public reader
 
 from straybit.apps.scan.pytest.options import dest, setting
+from straybit.inputs.suite_files import DESCRIPTION, SETTINGS, TESTS
 
 _REFERENCE = "reference"
 _CONFIG_NAMES = (
@@ -51,17 +52,10 @@ def locate_target(config: pytest.Config, name: str) -> str:
 
 def require_suite_target(config: pytest.Config, test_file: Path) -> None:
     """Fail the test if a configuration file that pytest has not read gives it another target."""
-    if is_target_explicit(config):
+    if (suite := _find_mismatch(config, test_file)) is None:
         return
-    suite = _find_unread_config(config, test_file)
-    if suite is None:
-        return
-    target = setting(config, "target")
-    actual = _identify(config, target, config.inipath)
+    actual = _identify(config, setting(config, "target"), config.inipath)
     expected = _identify(config, suite.target, suite.path)
-    if actual == expected:
-        return
-
     path = Path(os.path.relpath(suite.path, config.invocation_params.dir))
     command = shlex.join(["pytest", str(path.parent)])
     pytest.fail(
@@ -69,6 +63,12 @@ def require_suite_target(config: pytest.Config, test_file: Path) -> None:
         f"instead of {expected}. Run `{command}`, or pass --straybit-target.",
         pytrace=False,
     )
+
+
+def is_other_suite(config: pytest.Config, folder: Path) -> bool:
+    """Return whether `folder` is a drafted suite whose tests this run would give another target."""
+    is_drafted = all((folder / name).is_file() for name in (DESCRIPTION, SETTINGS, TESTS))
+    return is_drafted and _find_mismatch(config, folder / TESTS) is not None
 
 
 def is_target_explicit(config: pytest.Config) -> bool:
@@ -91,6 +91,15 @@ def _target_in(arguments: Sequence[str]) -> str:
         name, _, value = override.partition("=")
         overrides[name] = value
     return options.target or overrides.get(dest("target"), "")
+
+
+def _find_mismatch(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
+    """Return the configuration of a test, if it names another target than this run has."""
+    suite = None if is_target_explicit(config) else _find_unread_config(config, test_file)
+    if suite is None:
+        return None
+    actual = _identify(config, setting(config, "target"), config.inipath)
+    return None if actual == _identify(config, suite.target, suite.path) else suite
 
 
 def _find_unread_config(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:

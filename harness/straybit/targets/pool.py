@@ -73,7 +73,7 @@ class Pool:
             self._stop(key)
         if key in self._running:
             running: R = self._running[key][0]
-            with waiting_for("a clean cluster after the last test"):
+            with waiting_for("a clean state after the last test"):
                 if is_trusted and running.prove_clean():
                     return running
                 if isinstance(running, Renewable) and running.renew():
@@ -84,7 +84,7 @@ class Pool:
             oldest_key = next(iter(self._running))
             self._stop(oldest_key)
         with ExitStack() as stack:
-            with waiting_for("the cluster to start"):
+            with waiting_for("the services to start"):
                 system = stack.enter_context(start())
             self._running[key] = system, stack.pop_all()
         return system
@@ -111,5 +111,5 @@ class Pool:
 
     def _stop(self, key: Hashable) -> None:
         _, stack = self._running.pop(key)
-        with waiting_for("the cluster to be cleaned up"):
+        with waiting_for("the services to be cleaned up"):
             stack.close()

@@ -43,7 +43,7 @@ def test_only_the_store_that_may_be_a_queue_is_red(project):
     for text in (answer, *((report / name).read_text() for name in ("summary.md", "report.html"))):
         beginning = text[text.index("What to change") : text.index("Passed, with a caveat")]
         assert beginning.count("Redis comes back with its last snapshot") == 1
-    assert "No test of MD5" in (report / "report.html").read_text()
+    assert "No test of a partition for queue" in (report / "report.html").read_text()
 
     project.edit("# cache: true", "cache: true")
     output, verdicts = run_suite(project, report, "-k", "in_queue and killed_node or reboot")

@@ -71,7 +71,7 @@ def test_in_place_drafts_only_what_attaches(project):
     """The suite runs on the user's container, and a fault of a disk is refused."""
     project.start(REDIS.format(options="--appendonly yes --appendfsync always"))
     output = " ".join(project.init(in_place=True).split())
-    assert "They write a few keys or messages, and remove them again" in output
+    assert "to write a few keys or messages and remove them again" in output
     assert "that needs a copy, and the description has `copy: false`" in output
     assert "\n  copy: false\n" in project.description.read_text()
     assert "may_restore" not in project.description.read_text()

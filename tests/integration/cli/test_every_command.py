@@ -16,6 +16,7 @@ from straybit.cli._pytest import run_pytest
 FLIP_NO_BITS = {
     *("init", "list", "links", "diff", "compose", "image", "doctor", "sweep", "report"),
     "snapshot",
+    "test",  # it has the options of the plugin
     *("cluster", "restore", "proxy"),  # these leave it to the user to add flips
 }
 FLIP_BITS = sorted(COMMANDS.keys() - FLIP_NO_BITS)

@@ -42,7 +42,7 @@ def test_help_groups_the_commands(straybit):
         "Test an application:",
         "Explore the model of S3, and run campaigns:",
     ]
-    assert (start[0], application[0], model[0]) == ("init", "disrupt", "demo")
+    assert (start[0], application[0], model[0]) == ("test", "disrupt", "demo")
     assert "sweep" in tools
     assert start + cluster + tools + application + model == [*COMMANDS]
 

@@ -11,7 +11,7 @@ SUITE = Path(__file__).parents[3] / "examples" / "chaos"
 
 
 def init(folder):
-    return CliRunner().invoke(cli, ["init", str(folder)])
+    return CliRunner().invoke(cli, ["init", "--model", str(folder)])
 
 
 def read_files(folder):
@@ -64,3 +64,13 @@ def test_a_suite_for_a_compose_file_overwrites_nothing(tmp_path):
     assert done.exit_code == 2
     assert "already has pytest.ini; nothing was written" in done.output
     assert set(read_files(tmp_path).values()) == {b"mine"}
+
+
+def test_without_a_compose_file_the_model_is_named(tmp_path, monkeypatch):
+    """Nobody may take that suite for one of an application."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("COMPOSE_FILE", raising=False)
+    done = CliRunner().invoke(cli, ["init"])
+    assert "There is no compose file" in done.output
+    assert "This suite tests straybit's model of S3" in done.output
+    assert (tmp_path / "chaos-tests/test_gossip.py").exists()

@@ -40,7 +40,7 @@ def run_aftershock(observer: Observer) -> None:
     if history.last_state(TrialStage.AFTERSHOCK).silent and not had_hung:
         clock.wait_until(is_state_known, timeout_s, every_s=EVERY_S)
     if history.traits.time_scale:  # otherwise, nothing can change after the last step
-        with waiting_for("the cluster to recover from the aftershock", timeout_s):
+        with waiting_for("the services to recover from a second fault", timeout_s):
             await_no_problems(Prober(observer).check_health, clock, timeout_s, give_up=has_crashed)
         if not is_sticky:
             history.audited_aftershock = True

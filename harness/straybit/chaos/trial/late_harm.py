@@ -89,7 +89,7 @@ class LateHarmWatch:
         )
         with subject.backend.watch_host() as host:
             new_deadline = partial(Deadline.under, host, subject.clock, timeout_s)
-            with waiting_for("proof that the cluster still works", timeout_s):
+            with waiting_for("proof that the services still work", timeout_s):
                 problems = _await_working(observer, new_deadline, give_up=new_exits)
         if problems and host.excuse and subject.traits.collapses_under_load:
             return None

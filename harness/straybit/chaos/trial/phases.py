@@ -275,7 +275,7 @@ class Phases:
                 self._options.workload, stopped=self._steps.stopped
             )
             begin_workload = self._cleanup.enter_context(reservation)
-        with waiting_for("a steady cluster before the fault", timeout_s):
+        with waiting_for("all services to work before the fault", timeout_s):
             problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
         if problems:
             update_watch, data_watches = None, []

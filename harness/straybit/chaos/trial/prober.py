@@ -189,7 +189,7 @@ class Prober:
             budget_s = timeout_s = within_s
             since = start.began
         probing = self._observer.deadline(timeout_s * self._subject.traits.time_scale, since=since)
-        with waiting_for("the cluster to recover", timeout_s):
+        with waiting_for("the services to recover", timeout_s):
             self._await_steady(probing, budget_s=budget_s, since=start.began)
         with waiting_for("every node to show all data", budget_s):
             audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)

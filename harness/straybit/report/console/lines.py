@@ -69,16 +69,17 @@ def _sentences(test: ReportedTest, status: str) -> Iterator[str]:
     alike: dict[tuple[str, str, float | None], list[Account]] = defaultdict(list)
     for account in test.accounts:
         alike[account.sentence, account.faults, account.limit_s].append(account)
+    subject = "The application" if test.about.get("application") else "The cluster"
     for accounts in alike.values():
         remark = _TOLERATED.get(status, "") if accounts[0].risks else ""
-        yield (accounts[0].sentence or _describe_recoveries(accounts)) + remark
+        yield (accounts[0].sentence or _describe_recoveries(accounts, subject)) + remark
     yield from map(describe_result, test.storms)
 
 
-def _describe_recoveries(accounts: Sequence[Account]) -> str:
+def _describe_recoveries(accounts: Sequence[Account], subject: str) -> str:
     first = accounts[0]
     took = seconds(max(account.recovered_s or 0.0 for account in accounts))
-    sentence = f"The cluster recovered from {first.faults} in {took}"
+    sentence = f"{subject} recovered from {first.faults} in {took}"
     if len(accounts) > 1:
         sentence += f" or less, {len(accounts)} times"
     return sentence + ("" if first.limit_s is None else f"; the budget is {seconds(first.limit_s)}")

@@ -202,7 +202,7 @@ class Application(ContainerGroup):
     def _add_description(self, project_dir: Path, env_files: Sequence[Path] = ()) -> None:
         """Check the description in the compose files, and add the one in a file of its own."""
         if self.model.get(KEY):
-            self._refuse_single_dollars(self._find_variables_with_values)
+            self._refuse_mistakes(self._look_up_variables)
         files = list(self._files_read)
         if self.description_file is not None:
             options = [f"--project-directory={project_dir}", f"--project-name={self.project}"]
@@ -232,18 +232,22 @@ class Application(ContainerGroup):
         except EngineError as error:
             # For `${KEY:?}`, compose would only ask for a value.
             missing = error.reason.split()
+
+            def guess_variables(names: Collection[str]) -> dollars.Variables:
+                return dollars.Variables(with_values=set(names).difference(missing))
+
             with suppress(EngineError):
-                self._refuse_single_dollars(lambda names: set(names).difference(missing))
+                self._refuse_mistakes(guess_variables)
             raise
 
-    def _refuse_single_dollars(self, find_values: dollars.FindValues) -> None:
+    def _refuse_mistakes(self, look_up: dollars.LookUp) -> None:
         source = dollars.read_source(self._reader())
-        dollars.refuse_single_dollars(source, self._files_read, find_values)
+        dollars.refuse_mistakes(source, self._files_read, look_up)
 
-    def _find_variables_with_values(self, names: Collection[str]) -> list[str]:
+    def _look_up_variables(self, names: Collection[str]) -> dollars.Variables:
         """Compose looks for its default files only as long as none is named."""
         defaults = [] if self._options else [f"--file={file}" for file in self._files_read]
-        return dollars.find_variables_with_values(self._reader(*defaults), names)
+        return dollars.look_up_variables(self._reader(*defaults), names)
 
     def _read_running_model(self, running: Collection[str]) -> Model:
         """Return a model with an entry for each running service, even if the files have none."""

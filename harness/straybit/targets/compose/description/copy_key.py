@@ -8,7 +8,7 @@ from pathlib import Path
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
-from straybit.targets.compose.description.files import default_override, read_text
+from straybit.targets.compose.description.files import default_override, described_files, read_text
 from straybit.targets.compose.description.links import Model
 
 _WRITE_KEY = re.compile(r"""(?s)x-straybit.*\bwrite["']?\s*:""")
@@ -17,9 +17,8 @@ _WRITE_KEY = re.compile(r"""(?s)x-straybit.*\bwrite["']?\s*:""")
 def asks_for_copy(file: Path) -> bool:
     """Return whether a description certainly runs on a copy. Only compose reads variables."""
     try:
-        content = YAML(typ="base").load(read_text(file))
-        compose_file = file.parent / content.get("x-straybit-for", file.name)
-        files = {file, compose_file, *filter(None, [default_override(compose_file)])}
+        compose_files = described_files(file) or [file]
+        files = {file, *compose_files, *filter(None, [default_override(compose_files[0])])}
         return all(_allows_copy(YAML(typ="base").load(read_text(one))) for one in files)
     except (YAMLError, TypeError, AttributeError):  # the start of a test reports it
         return False
@@ -39,7 +38,6 @@ def may_have_writes(file: Path) -> bool:
         described = content.get("x-straybit") or {}
         if "write" in described or "<<" in described:
             return True
-        name = content.get("x-straybit-for")
-        return isinstance(name, str) and bool(_WRITE_KEY.search(read_text(file.parent / name)))
+        return any(_WRITE_KEY.search(read_text(one)) for one in described_files(file))
     except (YAMLError, TypeError, AttributeError):  # the start of a test reports it
         return True

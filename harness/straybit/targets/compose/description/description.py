@@ -28,8 +28,6 @@ from straybit.targets.compose.description.source import Source
 from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"
-FOR_KEY = f"{KEY}-for"
-"""In a file of its own, the key with the path of the compose file, relative to the description."""
 FILES_KEY = f"{KEY}-files"
 """In a model, the key with the paths of the files that it was read from, if they are known."""
 _FOR_VISITOR = ("prepare", "healthy", "traffic")

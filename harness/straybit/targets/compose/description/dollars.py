@@ -3,7 +3,8 @@
 Compose turns `rm -rf /data/$KEY` into `rm -rf /data/`, and its model shows no trace of that.
 So these functions ask compose for the description as it was written, with anchors resolved
 and comments removed. A user's own variable of such a name is allowed where it cannot be that slip.
-The commands of `backups` delete files, so there any variable without a value is refused.
+Any other variable must be set, or have a default. The commands of `backups` delete files, so there
+an empty value is refused, too.
 """
 
 from __future__ import annotations
@@ -13,15 +14,18 @@ import os
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryFile
 
 from straybit.backends.containers.engine import EngineError
+from straybit.quoting.patterns import MASK
 from straybit.targets.compose.description.asking import FileReader
+from straybit.targets.compose.description.command_text import BACKUP_KEYS, why_unusable
 from straybit.targets.compose.description.description import KEY, Description
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.mistakes import refuse
+from straybit.targets.compose.description.source import Source
 
 VARIABLES = ("ID", "KEY", "VALUE", "PREPARED", "WRITTEN")
 _NEEDED = {"write": {"ID"}, "put": {"KEY", "VALUE"}, "get": {"KEY"}, "delete": {"KEY"}}
@@ -32,10 +36,21 @@ _VARIABLE = rf"\{{?({'|'.join(VARIABLES)})\b"
 _SINGLE_DOLLAR = re.compile(rf"\$\$|\${_VARIABLE}", re.ASCII)
 _DOUBLE_DOLLAR = re.compile(rf"\$\$(?:{_VARIABLE})?", re.ASCII)
 _WITHOUT_DEFAULT = re.compile(r"\$\$|\$(?:([a-z_]\w*)|\{([a-z_]\w*)\})", re.ASCII | re.IGNORECASE)
+_NEEDING_VALUE = re.compile(rf"{_WITHOUT_DEFAULT.pattern}|\$\{{[^}}]*\}}", re.ASCII | re.IGNORECASE)
+"""Also matches a whole `${A:-$B}`, without a name: it works without B if A is set."""
 _PROBE_KEY = f"{KEY}-variables"
 _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
 
-FindValues = Callable[[Collection[str]], Collection[str]]
+
+@dataclass(frozen=True)
+class Variables:
+    """The variables that are known to have a value, and those known not to be set at all."""
+
+    with_values: Collection[str] = ()
+    unset: Collection[str] = ()
+
+
+LookUp = Callable[[Collection[str]], Variables]
 
 
 @dataclass(frozen=True)
@@ -51,7 +66,7 @@ class SingleDollar:
 
     def describe(self, files: Sequence[Path]) -> str:
         """Return the mistake and its remedy. The command itself may contain a password."""
-        command = f"`{self.key}` of {self.owner}" if self.owner else f"`{self.key}`"
+        command = _name_command(self.key, self.owner)
         place = " or ".join(map(os.path.relpath, files))
         wrong = " and ".join(f"${name}" for name in self.variables)
         right = " and ".join(f"$${name}" for name in self.variables)
@@ -64,58 +79,106 @@ class SingleDollar:
         )
 
 
+@dataclass(frozen=True)
+class Command:
+    """A command as it was written, and the keys below x-straybit that lead to it."""
+
+    key: str
+    owner: str
+    path: tuple[str, ...]
+    text: str = field(repr=False)
+
+
+def _name_command(key: str, owner: str) -> str:
+    return f"`{key}` of {owner}" if owner else f"`{key}`"
+
+
 def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> list[SingleDollar]:
     """Return the mistakes in a model whose variables compose has not replaced.
 
     The variables `with_values` are the user's own, unless the command lacks one of straybit's.
     """
     mistakes = []
-    for key, owner, command in _commands_in(source):
-        is_complete = _NEEDED.get(key, set()) <= set(_DOUBLE_DOLLAR.findall(command))
+    for command in _commands_in(source):
+        is_complete = _NEEDED.get(command.key, set()) <= set(_DOUBLE_DOLLAR.findall(command.text))
         own = with_values if is_complete else ()
-        names = dict.fromkeys(filter(None, _SINGLE_DOLLAR.findall(command)))
+        names = dict.fromkeys(filter(None, _SINGLE_DOLLAR.findall(command.text)))
         if variables := tuple(name for name in names if name not in own):
-            mistakes.append(SingleDollar(key, owner, variables))
-    for key, owner, command in _backup_commands_in(source):
-        names = dict.fromkeys(filter(None, map("".join, _WITHOUT_DEFAULT.findall(command))))
+            mistakes.append(SingleDollar(command.key, command.owner, variables))
+    for command in _backup_commands_in(source):
+        names = dict.fromkeys(filter(None, map("".join, _WITHOUT_DEFAULT.findall(command.text))))
         if variables := tuple(name for name in names if name not in with_values):
-            mistakes.append(SingleDollar(key, owner, variables))
+            mistakes.append(SingleDollar(command.key, command.owner, variables))
     return mistakes
 
 
-def find_variables_with_values(ask: FileReader, names: Collection[str]) -> list[str]:
-    """Return the variables that compose replaces with something. `ask` must name files."""
-    probe = {_PROBE_KEY: {name: f"${{{name}:+yes}}" for name in names}}
-    with TemporaryFile() as file, suppress(EngineError):
+def _other_variables_in(command: str) -> list[str]:
+    """Return the variables of a command that need a value, apart from straybit's own."""
+    names = dict.fromkeys(filter(None, map("".join, _NEEDING_VALUE.findall(command))))
+    return [name for name in names if name not in VARIABLES]
+
+
+def _describe_unset(command: str, unset: Collection[str]) -> str:
+    """Return the rest of a sentence about a command's `unset` variables, or an empty string."""
+    names = [name for name in _other_variables_in(command) if name in unset]
+    if not names:
+        return ""
+    shown = dict.fromkeys(
+        f"${name if _is_surely_variable(name, command) else MASK}" for name in names
+    )
+    return (
+        f"has no value for {' and '.join(shown)}, so compose would leave a gap. "
+        "Set your own variables in the shell or in .env, or write ${NAME:-} if one may be empty. "
+        "For a variable of the script, or a dollar sign itself, write $$"
+    )
+
+
+def _is_surely_variable(name: str, command: str) -> bool:
+    """Return False if a name may be the end of a password or a cookie with a dollar sign."""
+    signs = [rf"\$\{{{name}\}}", rf"(?<![\w$])({name}=|(for|read) {name}\b)"]
+    if re.fullmatch(r"[A-Z][A-Z_]+\d?", name):
+        signs.append(rf"(?<!\w)\${name}\b")
+    return any(re.search(sign, command) for sign in signs)
+
+
+def look_up_variables(ask: FileReader, names: Collection[str]) -> Variables:
+    """Ask compose which of these variables are set. `ask` must name files."""
+    probe = {_PROBE_KEY: {name: [f"${{{name}:+yes}}", f"${{{name}+yes}}"] for name in names}}
+    with TemporaryFile() as file, suppress(EngineError, KeyError):
         file.write(json.dumps(probe).encode())
         file.seek(0)
-        model = json.loads(ask("--file=-", "config", "--format=json", stdin=file))
-        return [name for name in names if model.get(_PROBE_KEY, {}).get(name)]
-    return []
+        answers = json.loads(ask("--file=-", "config", "--format=json", stdin=file))[_PROBE_KEY]
+        return Variables(
+            with_values=[name for name, (has_value, _) in answers.items() if has_value],
+            unset=[name for name, (_, is_set) in answers.items() if not is_set],
+        )
+    return Variables()
 
 
-def _commands_in(source: Model) -> Iterator[tuple[str, str, str]]:
-    """Yield the key, owner and text of each command. `description_in` refuses all other forms."""
+def _commands_in(source: Model) -> Iterator[Command]:
+    """Yield each command outside `backups`. `description_in` refuses all other forms."""
     description = source.get(KEY)
     if not isinstance(description, dict):
         return
     for key in Description().commands:
-        value = description.get(key)
-        by_owner = value if isinstance(value, dict) else {"": value}
-        for owner, command in by_owner.items():
-            if isinstance(command, str):
-                yield key, owner, command
+        for owner, text in _by_owner(description.get(key)):
+            yield Command(key, owner, (key, owner) if owner else (key,), text)
 
 
-def _backup_commands_in(source: Model) -> Iterator[tuple[str, str, str]]:
+def _backup_commands_in(source: Model) -> Iterator[Command]:
     description = source.get(KEY)
     backups = description.get("backups") if isinstance(description, dict) else None
     for name, entry in backups.items() if isinstance(backups, dict) else ():
-        for key in ("backup", "restore_files", "restore") if isinstance(entry, dict) else ():
-            value = entry.get(key)
-            for command in value.values() if isinstance(value, dict) else [value]:
-                if isinstance(command, str):
-                    yield key, f"backups.{name}", command
+        for key in BACKUP_KEYS if isinstance(entry, dict) else ():
+            for service, text in _by_owner(entry.get(key)):
+                path = ("backups", name, key, service) if service else ("backups", name, key)
+                yield Command(key, f"backups.{name}", path, text)
+
+
+def _by_owner(value: object) -> list[tuple[str, str]]:
+    """Return the owner and text of each command in a value. A lone command has no owner."""
+    by_owner = value if isinstance(value, dict) else {"": value}
+    return [(owner, text) for owner, text in by_owner.items() if isinstance(text, str)]
 
 
 def read_source(ask: FileReader, *flags: str) -> Model:
@@ -132,19 +195,38 @@ def read_source(ask: FileReader, *flags: str) -> Model:
     return source
 
 
-def refuse_single_dollars(source: Model, files: Sequence[Path], find_values: FindValues) -> None:
-    """Raise TargetError for the mistakes in `source`, which compose has merged from `files`.
+def refuse_mistakes(source: Model, files: Sequence[Path], look_up: LookUp) -> None:
+    """Raise TargetError for the commands in `source` that would not run as they were typed.
 
-    `find_values` returns which variables have a value, and is only called if that matters.
+    Compose has merged `source` from `files`. `look_up` is only called if a variable matters.
     """
     doubtful = {name for mistake in find_single_dollars(source) for name in mistake.variables}
-    with_values = find_values(doubtful) if doubtful else ()
-    mistakes = find_single_dollars(source, with_values)
+    for command in _commands_in(source):
+        doubtful.update(_other_variables_in(command.text))
+    variables = look_up(doubtful) if doubtful else Variables()
+
+    mistakes = find_single_dollars(source, variables.with_values)
     origins: dict[SingleDollar, list[Path]] = {}
     if mistakes and len(files) > 1:
         for file in files:  # a later file overrides an earlier one
-            origins |= {mistake: [file] for mistake in _mistakes_of(file, with_values)}
-    refuse([mistake.describe(origins.get(mistake, files)) for mistake in mistakes])
+            origins |= {mistake: [file] for mistake in _mistakes_of(file, variables.with_values)}
+    lines = [mistake.describe(origins.get(mistake, files)) for mistake in mistakes]
+    refuse([*lines, *_find_other_mistakes(source, files, variables.unset)])
+
+
+def _find_other_mistakes(
+    source: Model, files: Sequence[Path], unset: Collection[str]
+) -> Iterator[str]:
+    commands = [*_commands_in(source), *_backup_commands_in(source)]
+    written = Source(files if commands else ())
+    for command in commands:
+        entry = written.find([KEY, *command.path])
+        problem = why_unusable(command.text, command.path[-1], entry.scalar if entry else None)
+        if not problem and command.key not in BACKUP_KEYS:  # those are refused as single dollars
+            problem = _describe_unset(command.text, unset)
+        if problem:
+            place = entry.place if entry else " or ".join(map(os.path.relpath, files))
+            yield f"{_name_command(command.key, command.owner)} in {place} {problem}"
 
 
 def _mistakes_of(file: Path, with_values: Collection[str]) -> list[SingleDollar]:

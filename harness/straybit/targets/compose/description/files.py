@@ -8,10 +8,14 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from ruamel.yaml import YAML
+from ruamel.yaml.error import YAMLError
 from ruamel.yaml.reader import Reader, ReaderError
 
 from straybit.targets.compose.description.env_files import read_env_file
 
+FOR_KEY = "x-straybit-for"
+"""In a file of its own, the key that names the compose files, relative to the description."""
 DEFAULT_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 
 _FILE_NAME = re.compile(r"[\w./-]+\.ya?ml\b")
@@ -26,16 +30,55 @@ def _compose_setting(name: str) -> str:
 
 def files_read(files: Sequence[str]) -> list[Path]:
     """Return the files that compose reads if it is given `files`, which may be empty."""
+    return named_files(files) or [path.resolve() for path in default_files()]
+
+
+def named_files(files: Sequence[str]) -> list[Path]:
+    """Return `files`, or else the files in COMPOSE_FILE."""
     separator = _compose_setting("COMPOSE_PATH_SEPARATOR") or os.pathsep
-    named = files or _compose_setting("COMPOSE_FILE").split(separator)
-    if any(named):
-        return [Path(name).resolve() for name in named if name]
+    names = files or _compose_setting("COMPOSE_FILE").split(separator)
+    return [Path(name).resolve() for name in names if name]
+
+
+def default_files() -> list[Path]:
+    """Return the nearest compose file in the current folder or above it, and its override."""
     for folder in (Path.cwd(), *Path.cwd().parents):
         for name in DEFAULT_NAMES:
             if (folder / name).is_file():
-                found = (folder / name, default_override(folder / name))
-                return [path.resolve() for path in found if path]
+                return [path for path in (folder / name, default_override(folder / name)) if path]
     return []
+
+
+def described_files(description: Path) -> list[Path]:
+    """Return the compose files that a description names, quickly and without compose.
+
+    The list is empty if the file is no description, or is invalid.
+    """
+    if not may_have_key(FOR_KEY, description):
+        return []
+    try:
+        value = YAML(typ="base").load(read_text(description))[FOR_KEY]
+    except (YAMLError, LookupError, TypeError):  # the start of a test reports it
+        return []
+    return locate_described(description, value)
+
+
+def locate_described(description: Path, value: object) -> list[Path]:
+    """Return the paths in the `value` of x-straybit-for, which has one name or a list.
+
+    As for compose, a default override need not exist: projects often keep it out of git.
+    """
+    names = value if isinstance(value, list) and value else [value]
+    folder = description.resolve().parent
+    paths = [Path(os.path.normpath(folder / str(name or "").replace("$$", "$"))) for name in names]
+    required = without_override(paths)
+    return [path for path in paths if path in required or path.exists()]
+
+
+def without_override(files: Sequence[Path]) -> list[Path]:
+    """Return `files` without the one that compose adds to the first by default."""
+    overrides = _possible_overrides(files[0])
+    return [file for file in files if file not in overrides]
 
 
 def default_env_files(main: Path | None) -> list[list[Path]]:
@@ -47,10 +90,13 @@ def default_env_files(main: Path | None) -> list[list[Path]]:
 
 def default_override(main: Path) -> Path | None:
     """Return the file that `docker compose up` reads after `main`, unless files are named."""
+    return next(filter(Path.is_file, _possible_overrides(main)), None)
+
+
+def _possible_overrides(main: Path) -> list[Path]:
     if main.name not in DEFAULT_NAMES:
-        return None
-    names = (name.replace(".", ".override.") for name in DEFAULT_NAMES)
-    return next(filter(Path.is_file, map(main.with_name, names)), None)
+        return []
+    return [main.with_name(name.replace(".", ".override.")) for name in DEFAULT_NAMES]
 
 
 def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:

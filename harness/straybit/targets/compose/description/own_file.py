@@ -1,4 +1,4 @@
-"""A description in a file of its own, which stands for the compose file that it names.
+"""A description in a file of its own, which stands for the compose files that it names.
 
 Compose parses that file too, so variables and dollar signs mean the same in both places.
 """
@@ -15,26 +15,23 @@ from pathlib import Path
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
 from straybit.targets.compose.description.asking import FileReader
-from straybit.targets.compose.description.description import FOR_KEY, KEY
-from straybit.targets.compose.description.dollars import (
-    find_variables_with_values,
-    refuse_single_dollars,
-)
+from straybit.targets.compose.description.description import KEY
+from straybit.targets.compose.description.dollars import look_up_variables, refuse_mistakes
 from straybit.targets.compose.description.errors import shown
-from straybit.targets.compose.description.files import may_have_key
+from straybit.targets.compose.description.files import FOR_KEY, locate_described, may_have_key
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.description.unusable import misspelling_of
 
 
 @dataclass(frozen=True)
 class DescriptionFile:
-    """The file at `path`, which describes the services of `compose_file`.
+    """The file at `path`, which describes the services of `compose_files`.
 
     `source` is its content, with the variables as they are written.
     """
 
     path: Path
-    compose_file: Path
+    compose_files: Sequence[Path]
     source: Model = field(repr=False, compare=False)
 
     def add_to(self, model: Model, options: Sequence[str]) -> Model:
@@ -44,7 +41,7 @@ class DescriptionFile:
         """
         # The description itself is left out, since it may require a variable that has no value.
         ask = FileReader(["--project-name=straybit", *options], [])
-        refuse_single_dollars(self.source, [self.path], partial(find_variables_with_values, ask))
+        refuse_mistakes(self.source, [self.path], partial(look_up_variables, ask))
         content = _parse(self.path, options)
         if KEY not in content and KEY not in model:
             raise TargetError(
@@ -56,8 +53,9 @@ class DescriptionFile:
         if not (isinstance(own, dict) and isinstance(shared, dict)):
             raise TargetError(f"{KEY} must be a mapping.")
         if twice := [f"`{shown(key)}`" for key in own if key in shared]:
+            others = " or ".join(map(os.path.relpath, self.compose_files))
             raise TargetError(
-                f"Both {os.path.relpath(self.path)} and {os.path.relpath(self.compose_file)} have "
+                f"Both {os.path.relpath(self.path)} and {others} have "
                 f"{' and '.join(twice)} in {KEY}. Keep each key in only one of them."
             )
         return {**model, KEY: shared | own}
@@ -76,7 +74,9 @@ def split_files(files: Sequence[str]) -> tuple[list[str], DescriptionFile | None
     if len(descriptions) > 1:
         raise TargetError(f"{' and '.join(descriptions)} each have {FOR_KEY}. Name only one.")
     description = _check_source(Path(descriptions[0]), sources[descriptions[0]])
-    paths = [description.compose_file if file in descriptions else Path(file) for file in files]
+    paths: list[Path] = []
+    for file in files:
+        paths += description.compose_files if file in descriptions else [Path(file)]
     return list(dict.fromkeys(os.path.abspath(path) for path in paths)), description  # noqa: PTH100 - compose does not follow links
 
 
@@ -85,14 +85,15 @@ def _check_source(path: Path, content: Model) -> DescriptionFile:
         raise TargetError(f"{path} has no {KEY}. Write that instead of `{wrong}`.")
     if content.get("services"):
         raise TargetError(f"{path} has {FOR_KEY}, so its services belong in the compose file.")
-    name = str(content.get(FOR_KEY) or "").replace("$$", "$")
-    compose_file = path.resolve().parent / name
-    if not compose_file.is_file():
-        raise TargetError(
-            f"{FOR_KEY} in {path} names {gate.quote_address(name)!r}, which is not a file. "
-            f"Write the path of the compose file, relative to {path.name}."
-        )
-    return DescriptionFile(path.resolve(), Path(os.path.normpath(compose_file)), content)
+    compose_files = locate_described(path, content.get(FOR_KEY))
+    for file in compose_files:
+        if not file.is_file():
+            name = os.path.relpath(file, path.resolve().parent)
+            raise TargetError(
+                f"{FOR_KEY} in {path} names {gate.quote_address(name)!r}, which is not a file. "
+                f"Write the path of the compose file, relative to {path.name}."
+            )
+    return DescriptionFile(path.resolve(), compose_files, content)
 
 
 def _parse(path: Path, options: Sequence[str], *flags: str) -> Model:

@@ -13,8 +13,14 @@ from pathlib import Path
 
 from ruamel.yaml.reader import ReaderError
 
-from straybit.targets.compose.description.description import FOR_KEY, KEY, Description
-from straybit.targets.compose.description.files import decode_yaml, read_without_comments
+from straybit.targets.compose.description.command_text import find_unreadable_command
+from straybit.targets.compose.description.description import KEY, Description
+from straybit.targets.compose.description.files import (
+    FOR_KEY,
+    decode_yaml,
+    read_text,
+    read_without_comments,
+)
 from straybit.targets.compose.description.links import Model
 
 MIN_SIMILARITY = 0.85
@@ -33,6 +39,9 @@ def explain_error(message: str, reason: str, files: Sequence[Path]) -> str:
             return f"{os.path.relpath(file)} {problem}"
     for file in files:
         if problem := _find_wrong_line(read_without_comments(file), reason):
+            return f"{message}. In {os.path.relpath(file)}, {problem}"
+    for file in files if _YAML_ERROR.search(reason) else ():
+        if problem := find_unreadable_command(read_text(file)):
             return f"{message}. In {os.path.relpath(file)}, {problem}"
     if len(files) == 1 and (problem := why_empty(files[0])):  # an override may be empty
         return f"{os.path.relpath(files[0])} {problem}"

@@ -17,7 +17,8 @@ from straybit.stores.own_data.contents import DatasetReader
 from straybit.stores.own_data.weakest import as_drafted, copy_weakest, without_auto
 from straybit.targets.compose.description.backups import EVERYTHING
 from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
-from straybit.targets.compose.description.description import FOR_KEY, KEY, S3Settings
+from straybit.targets.compose.description.description import KEY, S3Settings
+from straybit.targets.compose.description.files import FOR_KEY
 from straybit.targets.compose.drafting.backup_draft import backup_lines
 from straybit.targets.compose.drafting.caller_draft import CallerDraft
 from straybit.targets.compose.drafting.seen import (
@@ -259,8 +260,8 @@ class DescriptionDraft:
 
     # -- the text ----------------------------------------------------------------------------------
 
-    def text(self, compose_file: str) -> str:
-        """Return the file. `compose_file` is the path from its folder."""
+    def text(self, *compose_files: str) -> str:
+        """Return the text of the description. `compose_files` are paths from its folder."""
         sections = {
             "copy": self._copy_lines(),
             "may_pause": self._pause_lines(),
@@ -278,7 +279,8 @@ class DescriptionDraft:
         }
         blocks = ["\n".join(lines) for key, lines in sections.items() if key not in self._taken]
         body = textwrap.indent("\n\n".join(filter(None, blocks)), "  ")
-        return f"{_HEAD}\n{FOR_KEY}: {scalar(compose_file)}\n\n{KEY}:\n{body}\n"
+        files = sequence(compose_files) if len(compose_files) > 1 else scalar(compose_files[0])
+        return f"{_HEAD}\n{FOR_KEY}: {files}\n\n{KEY}:\n{body}\n"
 
     def _store_lines(self) -> Iterator[str]:
         if self._stores:

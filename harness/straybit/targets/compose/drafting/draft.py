@@ -100,6 +100,11 @@ class SuiteDraft:
         steps = math.ceil(START_MARGIN * self._seen.start_s / BUDGET_STEP_S)
         return max(steps * BUDGET_STEP_S, *(budgets or [RECOVERY_BUDGET_S]))
 
+    @property
+    def gaps(self) -> list[str]:
+        """The omissions that a change of the description or the application could close."""
+        return [line for line in self.omissions if line not in self._outline.inapplicable]
+
     def source(self) -> str:
         """Return the text of the test module, or an empty string if no test fits."""
         order = templates.ORDER
@@ -107,10 +112,9 @@ class SuiteDraft:
         early, late = self._functions(order[:after_backups]), self._functions(order[after_backups:])
         if not (tests := "\n".join([*early, *late])):
             return ""
-        imports = "import pytest\n\n" if "pytest." in tests else ""
         faults = ", ".join(name for name in templates.FAULTS if re.search(rf"\b{name}[(\]]", tests))
-        head = f"{templates.HEAD}\n{imports}from straybit import {faults}\n"
-        parts = [*early, self._backups_comment(imports), *late]
+        head = f"{templates.HEAD}\nfrom straybit import {faults}\n"
+        parts = [*early, self._backups_comment(), *late]
         body = "\n".join(filter(None, parts))
         return f"{head}{self._omissions_source()}\n{body}"
 
@@ -124,7 +128,7 @@ class SuiteDraft:
                 functions.append(template.format(suffix=suffix, **values))
         return functions
 
-    def _backups_comment(self, imports: str) -> str:
+    def _backups_comment(self) -> str:
         """Return the tests that still need the user's commands, as a comment."""
         if not (names := list(self._description.without_backups())):
             return ""
@@ -134,15 +138,13 @@ class SuiteDraft:
             templates.BACKUP_TESTS.format(suffix=suffix, store=json.dumps(name))
             for suffix, name in zip(suffixes, names, strict=True)
         ]
-        source = "" if imports else "import pytest\n"
-        source += "" if described else "from straybit import Disaster\n"
+        source = "" if described else "from straybit import Disaster\n"
         source += "".join(functions).replace("\n\n\n", "\n\n")
         lines = "".join(f"# {line}".rstrip() + "\n" for line in source.splitlines())
         return templates.WITHOUT_BACKUPS.format(lines=lines)
 
     def _omissions_source(self) -> str:
-        gaps = [line for line in self._outline.omissions if line not in self._outline.inapplicable]
-        return _as_list(templates.NOT_TESTED, gaps) + _as_list(
+        return _as_list(templates.NOT_TESTED, self.gaps) + _as_list(
             templates.NOT_APPLICABLE, self._outline.inapplicable
         )
 

@@ -33,7 +33,10 @@ class MessageTests(Family):
         seen = self._seen
         service = seen.balancer or next(iter(seen.s3), None)
         if service is None:
-            self._outline.rule_out("No test of MD5: no published port answered like an S3 server.")
+            if any(one.store and one.store.s3_keys is not None for one in seen.clusters):
+                self._outline.omissions.append(
+                    "No test of MD5: no published port answered like an S3 server."
+                )
             return
         if seen.balancer:
             fault = f'FaultyBalancer("{service}")'

@@ -55,7 +55,7 @@ class OutageTests(Family):
 
         if is_alone:
             self._outline.rule_out(
-                f"No test of a partition for {self._outline.name_of(cluster)}: it has no peers."
+                f"No test of a partition for {self._outline.name_of(cluster)}: it runs alone."
             )
         elif service_of(victim) in seen.checked_callers and not seen.description.traffic:
             self._outline.omit("a partition", cluster, "only `traffic` is sure to notice that")
@@ -150,14 +150,15 @@ class OutageTests(Family):
 
     def _promises(self, cluster: SeenCluster) -> str:
         seen = self._seen
+        unknown = templates.NO_KNOWN_PROMISE_OF_S3 if seen.s3 else templates.NO_KNOWN_PROMISE
         # The user's own commands or settings may ask for less than the store can promise.
         is_own = seen.description.put or seen.description.stores
         if not (cluster.store and cluster.store.is_linearizable) or is_own:
-            return templates.NO_KNOWN_PROMISE
+            return unknown
         # An expectation covers every store of the workload.
         has_others = seen.s3 or self._description.services_with("put").difference(cluster.services)
         if has_others or len(seen.nodes_of(cluster.services)) < MIN_FAILOVER_NODES:
-            return templates.NO_KNOWN_PROMISE
+            return unknown
         return templates.LINEARIZABLE.format(store=cluster.store.name)
 
     def add_full_copy(self, cluster: SeenCluster) -> None:

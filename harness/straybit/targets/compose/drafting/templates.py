@@ -1,10 +1,14 @@
 """The text of each test that `init` can draft."""
 
 HEAD = '''\
-"""Checksums and recovery of the services that straybit.yaml describes.
+"""Faults for the application that straybit.yaml describes. Run them with `straybit test`.
 
 Wrong or lost data fails any of these tests, without an assertion.
 """
+
+import pytest
+
+pytest.importorskip("straybit")  # your project's own pytest need not have it
 '''
 NOT_TESTED = """
 # Each run ends with these lines. Remove one once you have written its test, or need none.
@@ -117,7 +121,8 @@ def test_a_storm_does_no_harm{suffix}(cluster):
 """
 LINEARIZABLE = "trial.expect_linearizable()  # {store} promises this"
 NO_KNOWN_PROMISE = """\
-# If your store promises more, add trial.expect_fresh_reads(), trial.expect_linearizable()
+# If your store promises more, add trial.expect_fresh_reads(), trial.expect_linearizable()"""
+NO_KNOWN_PROMISE_OF_S3 = f"""{NO_KNOWN_PROMISE}
     # or, for S3, trial.expect_fresh_listings()."""
 ROT_TEST = """
 def test_bit_rot_reaches_no_client{suffix}(cluster):

@@ -307,7 +307,7 @@ class _Watch:
             self._drafts_stores and driven_services(self._matches, self._matches)
         ):
             self._say(
-                "Trying the drivers. They write a few keys or messages, and remove them again."
+                "Logging in to each store, to write a few keys or messages and remove them again."
             )
         if self._services.in_services(self._description.write):
             self._say("Storing a few ids with your own `write`.")
@@ -419,10 +419,12 @@ class _Watch:
 
     def _find_s3(self) -> dict[str, S3Settings]:
         """Return the balancer if there is one, or else all services that answer like S3."""
+        ask_quietly = partial(self._ask_ports, lambda _: None)
         if any(match.store.s3_keys is not None for match in self._matches.values()):
-            ask_quietly = partial(self._ask_ports, lambda _: None)
             LIVE.wait_until(lambda: bool(ask_quietly()), START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
-        found = self._ask_ports(self._say)
+            found = self._ask_ports(self._say)
+        else:
+            found = ask_quietly()  # nobody expects S3 of these services
         balancer = find_balancer(found, self._links(), self._images())
         return {balancer: found[balancer]} if balancer else found
 

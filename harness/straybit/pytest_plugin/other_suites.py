@@ -1,0 +1,32 @@
+"""Leave a drafted suite out of a run that only passes by it, such as the project's own `pytest`.
+
+Every pytest run imports this module, so it imports as little as possible.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from pathlib import Path
+
+import pytest
+
+from straybit.pytest_plugin.suite_target import is_other_suite
+
+_LEFT_OUT: pytest.StashKey[set[Path]] = pytest.StashKey()
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Ignore the folder of such a suite. pytest does not ask about one that the user has named."""
+    if not is_other_suite(config, collection_path):
+        return None
+    config.stash.setdefault(_LEFT_OUT, set()).add(collection_path)
+    return True
+
+
+def pytest_report_collectionfinish(config: pytest.Config) -> list[str]:
+    """Say how to run each suite that was left out."""
+    paths: set[Path] = config.stash.get(_LEFT_OUT, set())
+    start = config.invocation_params.dir
+    folders = sorted(shlex.quote(os.path.relpath(path, start)) for path in paths)
+    return [f"straybit: {one} is left out; run it with `straybit test {one}`" for one in folders]
