@@ -12,7 +12,7 @@ from straybit.waiting import waiting_for
 
 
 def run_aftershock(observer: Observer) -> None:
-    """Cause the system's aftershock, unless the faults have shown their effect and left none."""
+    """Cause the system's aftershock, unless the faults had a visible effect that has passed."""
     history = observer.history
     system = observer.subject.system
     clock = observer.subject.clock

@@ -23,11 +23,14 @@ from straybit.waiting import waiting_for
 from straybit_faults.client import ProxyError
 
 RECENT_S = 0.5
-"""A system that worked this short a time ago is only probed again if it looks broken."""
+"""How recently a system must have worked to be probed again only if it looks broken."""
 
 
 class LateHarmWatch:
-    """Remembers the last recovery of a pytest run, until a test disturbs the system on purpose."""
+    """A watch for harm that appears after the last recovery of a pytest run.
+
+    It ends when a test disturbs the system on purpose.
+    """
 
     def __init__(self, *, is_on: bool = True) -> None:
         self._is_on = is_on
@@ -48,7 +51,7 @@ class LateHarmWatch:
             self._worked_at = observer.subject.clock.now()
 
     def forget(self, *, unless_on: Backend | None = None) -> None:
-        """Blame nothing that happens from now on on an earlier fault."""
+        """Stop blaming new problems on an earlier fault."""
         if self._observer is not None and self._observer.subject.backend is not unless_on:
             self._observer = None
 
@@ -102,7 +105,10 @@ class LateHarmWatch:
 def _await_working(
     observer: Observer, new_deadline: Callable[[], Deadline], *, give_up: Callable[[], object]
 ) -> Sequence[str]:
-    """Return what stays wrong. A test's own probe and clients may be gone by now."""
+    """Wait until the system works, and return the problems that remain.
+
+    A test's own probe and clients may be gone by now.
+    """
     subject = observer.subject
     if subject.system.has_tests_own_probe or give_up():
         return ()

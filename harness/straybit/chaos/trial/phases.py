@@ -249,7 +249,7 @@ class Phases:
 
     @waiting_for("the fault to be prepared")
     def _prepare_faults(self) -> None:
-        """That may restart nodes, so the workload of a storm has to wait."""
+        """Prepare each fault. That may restart nodes, so the workload of a storm pauses."""
         for fault in self._steps.faults:
             with self._log.without_workload() if fault.needs_preparation else nullcontext():
                 fault.prepare()
@@ -309,7 +309,10 @@ class Phases:
 
     @waiting_for("the first writes to be stored")
     def _store_first(self, begin_workload: Callable[[], WorkloadStart]) -> WorkloadStart:
-        """A replica that does not get them fails the trial, unless the machine was busy."""
+        """Start the workload, and wait until its first writes are stored.
+
+        A replica that does not get them fails the trial, unless the machine was busy.
+        """
         watch = self._system.backend.watch_host()
         try:
             with watch if self._workloads is not None else nullcontext():
@@ -332,7 +335,10 @@ class Phases:
         return self._driver.adding(faults)
 
     def _look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Probe once if one of these is an outage that has not shown, unless that takes a flip."""
+        """Probe once if any of these faults is an outage that no probe has noticed yet.
+
+        Skip that while a flip waits for a message, since the probe could trigger it.
+        """
         self._driver.look_for_symptoms(faults)
 
     def settle(self) -> None:
@@ -426,7 +432,7 @@ class Phases:
         self._rot_watch.conclude()
 
     def _is_undisturbed(self) -> bool:
-        """Return whether the test has applied no fault and timed no repair since the end."""
+        """Return whether the test has applied no fault and timed no repair since this trial."""
         ended = self.history.ended or 0.0
         histories = self._trials.histories if self._trials else []
         others = [history for history in histories if history is not self.history]
@@ -475,7 +481,7 @@ class Phases:
         return self.record
 
     def experiment(self) -> None:
-        """Try why a service has not worked again, and add any cause to the history.
+        """Experiment to find why a service did not recover, and add any cause to the history.
 
         That may repair the system, so it must come after the test's last expectation.
         Nothing happens if the test has gone on to other faults, since those may be to blame.

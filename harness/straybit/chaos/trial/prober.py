@@ -41,7 +41,7 @@ PROBLEM_TIMEOUT_S = 10.0
 Gossip notices a silent peer only after several heartbeats.
 """
 OVERDUE_S = 0.001
-"""A probe that fails this soon after the end of a budget proves that it was missed."""
+"""How long after the end of a budget an extra probe runs, to prove that it was missed."""
 OVERRUN_FACTOR = 2
 """How many budgets to wait, so that a failure can say how long the recovery really took."""
 
@@ -103,7 +103,7 @@ class Prober:
             self._clock.wait_until(have_all_shown, self.symptom_timeout_s, every_s=self._every_s)
 
     def await_dependents(self, within_s: float) -> None:
-        """Probe them while the faults last, until they work steadily or their time is up."""
+        """Probe the dependents during the faults, until they work steadily or time is up."""
         probes = self._choice.for_dependents(since=self._clock.now())
         deadline = self._observer.deadline(within_s)
 
@@ -199,7 +199,10 @@ class Prober:
                 audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
 
     def read_back(self, within_s: float | None = None) -> None:
-        """Read what the traffic and the test have written; see `await_recovery` for the time."""
+        """Read back what the traffic and the test have written.
+
+        `within_s` is as for `await_recovery`.
+        """
         start = self._history.recovery
         assert start is not None, "the faults have been removed"
         budget_s = self._history.budgets[start.budget] if within_s is None else within_s
@@ -249,11 +252,14 @@ class Prober:
         return self._run_round(probes, always_state=self._counts_passing_damage())
 
     def check_health(self) -> tuple[str, ...]:
-        """Run one round without the state, and return its problems."""
+        """Run one round of probes without reading the state, and return its problems."""
         return self._run_round(basic_probes(self._subject.system))
 
     def _counts_passing_damage(self) -> bool:
-        """Return False if only the final state matters. Reading others would delay the probes."""
+        """Return whether a wrong value counts as damage now, even if it goes away.
+
+        If not, only the final state matters, and reading others would delay the probes.
+        """
         excused_from, excused_until = excused_span(self._history)
         return not excused_from <= self._clock.now() < excused_until
 
@@ -268,12 +274,12 @@ class Prober:
         return OVERRUN_FACTOR * self._subject.timeout_s(history.budgets, budget)
 
     def has_reached_limit(self) -> bool:
-        """Return whether a limit has taken the verdict, so that a trial need not wait any more."""
+        """Return whether a resource limit has voided the trial, so that waiting is pointless."""
         history = self._history
         return not history.is_repair and bool(self._subject.system.limits_reached(history.start))
 
     def _should_give_up(self, deadline: Deadline, budget_s: float, since: float) -> bool:
-        """Return whether the round that has just failed is the last one."""
+        """Return whether to stop waiting for the recovery after a failed round of probes."""
         history = self._history
         if history.halt or self._is_hopeless():
             return True
@@ -295,7 +301,10 @@ class Prober:
         return deadline.has_passed(round_began) or self._is_loss_final(budget_s, since)
 
     def _is_loss_final(self, budget_s: float, since: float) -> bool:
-        """Healthy nodes have one budget to show their data, unless they say that it is gone."""
+        """Return whether data is lost for good, so that the wait for a recovery can end.
+
+        Healthy nodes have one budget to show their data, unless they say that it is gone.
+        """
         latest = self._history.probes[-1]
         only_refuses_writes = all(one.name == WRITE_PROBE for one in latest.results if one.problems)
         if self._has_looked_for_loss or not only_refuses_writes:

@@ -1,4 +1,4 @@
-"""The `Backups` of a compose file."""
+"""The restore drill of a compose application: back up, lose the data, and restore it."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from straybit_faults.names import suggest_alternatives
 
 
 class ContainerBackups(Backups):
-    """See `Backups`."""
+    """Creates the restore drills for the `backups` in a compose file's description."""
 
     def __init__(self, system: ComposeSystem) -> None:
         self._system = system
@@ -53,7 +53,7 @@ class ContainerBackups(Backups):
 
 
 class ContainerDrill(Examiner):
-    """See `Drill`."""
+    """A restore drill on the containers of a sealed copy. It implements `Drill`."""
 
     _folders: StoreFolders
 
@@ -117,7 +117,7 @@ class ContainerDrill(Examiner):
     # -- before the workload -----------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """See Drill."""
+        """Check that the drill can run, and prepare the copy's volumes and the backup folder."""
         disks = self._system.disks
         with self._explaining():
             if disks.has_had_fault and not disks.has_disaster:
@@ -152,7 +152,7 @@ class ContainerDrill(Examiner):
             raise VolumeRefusedError("its `folder` is on no disk that straybit can fill")
 
     def _leave_out_survivors(self) -> None:
-        """What the disaster does not take must not count as restored."""
+        """Exclude the files that the disaster spares, so that they don't count as restored."""
         spared = {}
         for name in self._services.names:
             files = self._folders.find_single_files(name)
@@ -177,43 +177,43 @@ class ContainerDrill(Examiner):
     # -- the backup --------------------------------------------------------------------------------
 
     def prepare_store(self) -> str:
-        """See Drill."""
+        """Prepare the stores for a backup, and note their health and the existing files."""
         with self._explaining():
             self._revival.learn()
             self._folders.mark()
         return self._stores.prepare()
 
     def churn(self) -> str:
-        """See Drill."""
+        """Make the stores checkpoint or compact. Return why that failed, or an empty string."""
         return self._stores.churn()
 
     def begin_backup(self, leader: str) -> Future[str]:
-        """See Drill."""
+        """Start the `backup` commands, and return their future failure or empty string."""
         with self._explaining():
             return self._runner.start("backup", self._scope.commands("backup", leader))
 
     @contextmanager
     def filling_disk(self) -> Iterator[Callable[[], bool]]:
-        """See Drill."""
+        """Keep the backups' disk almost full, and yield a check that the rest is used up."""
         with self._explaining(), self._folders.filled(self._system.disks.private) as is_used_up:
             yield is_used_up
 
     def inspect_folder(self) -> FolderChange | None:
-        """See Drill."""
+        """Count the old and the new files in the backup folder, or return None without one."""
         with self._explaining():
             return self._folders.inspect_backups()
 
     def describe_archive(self) -> str:
-        """See Drill."""
+        """Return what a store's leader says is wrong with the archive of its log."""
         return self._stores.describe_archive()
 
     def interrupt(self) -> None:
-        """See Drill."""
+        """Kill the stores in the middle of a backup, or all victims if none is a store."""
         with self._explaining():
             halt(self._services, self._scope.stores or self._scope.victims)
 
     def end_interruption(self) -> None:
-        """See Drill."""
+        """Start the containers that `interrupt` has killed, and wait until all works again."""
         with self._explaining():
             self._system.disks.start(self._scope.stores or self._scope.victims)
             if problems := self._system.await_restart() or self._revival.await_application():
@@ -222,12 +222,12 @@ class ContainerDrill(Examiner):
     # -- the disaster, and the restore -------------------------------------------------------------
 
     def halt(self) -> None:
-        """See Drill."""
+        """Kill the containers that the disaster hits."""
         with self._explaining():
             halt(self._services, self._scope.victims)
 
     def lose_data(self, pattern: str) -> Loss:
-        """See Drill."""
+        """Erase the victims' data, replace their containers, and return what was lost."""
         with self._explaining():
             is_unseen = self._scope.settings.restore_files and pattern
             survivors = self._folders.describe_survivors(pattern) if is_unseen else ""
@@ -240,7 +240,7 @@ class ContainerDrill(Examiner):
         return Loss({node: f"{node} lost {loss}" for node, loss in receipts.items()}, survivors)
 
     def restore(self, leader: str, witness: RestoreWitness) -> str:
-        """See Drill."""
+        """Run the restore, and start the application. Return a command's failure, or ""."""
         scope, revival = self._scope, self._revival
         with self._explaining():
             with revival.without_application() as writer:
@@ -266,23 +266,27 @@ class ContainerDrill(Examiner):
         return self._runner.run("restore", commands)
 
     def _is_empty(self, store: str) -> bool:
-        """For a single store, `restore_files` may have put a file where its first start looks."""
+        """Return whether a store starts without any restored files.
+
+        In a drill of a single store, `restore_files` may have put a file where its first start
+        looks, so such a store never counts as empty.
+        """
         if self.is_whole:
             return not self._folders.count_new_files([store])
         return not self._scope.settings.restore_files
 
     def await_application(self) -> bool:
-        """See Drill."""
+        """Wait for the application, and return whether it works on the restored data."""
         with self._explaining():
             return not self._revival.await_application()
 
     def restart(self) -> None:
-        """See Drill."""
+        """Restart the stores and their dependents on the restored data."""
         with self._explaining():
             self._revival.restart()
 
     def check_servers(self) -> list[Problem]:
-        """See Drill."""
+        """Return the failures of the stores' own health checks that passed without a fault."""
         return self._revival.check_servers()
 
     @override

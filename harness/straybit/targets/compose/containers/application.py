@@ -78,7 +78,10 @@ class Application(ContainerGroup):
         """The compose files, as far as they are known."""
         self._options = [f"--file={file}" for file in files]
         self.adjustments = ""
-        """The override file with which straybit has started it. `model` does not show that."""
+        """The override file with which straybit has started the application.
+
+        `model` does not show that.
+        """
         self._warnings: set[str] = set()
         self._env_files = default_env_files(self._main_file)
 
@@ -102,7 +105,7 @@ class Application(ContainerGroup):
 
     @override
     def service_in(self, summary: ContainerSummary) -> str:
-        """See ContainerGroup. One-off containers and straybit's own proxies are not services."""
+        """Return the service of a container, or "" for a one-off or one of straybit's proxies."""
         labels = summary.labels
         if labels.get(ONE_OFF) != "False" or labels.get(RUN) == self.run_label:
             return ""
@@ -158,7 +161,10 @@ class Application(ContainerGroup):
         )
 
     def adopt_running_files(self) -> bool:
-        """Also use the files that created the running containers. Return whether any run."""
+        """Add the compose files that created the running containers.
+
+        Return whether any run. Return whether any run.
+        """
         running = self.summaries(*STARTED)
         if not running:
             return False

@@ -1,4 +1,4 @@
-"""Lead this process and its children to a sealed copy."""
+"""Set the variables and ports through which this process and its children reach a sealed copy."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def address_variable(service: str, port: int) -> str:
 
 
 def address_variables(model: Model) -> dict[str, tuple[str, int]]:
-    """Return the service and the port that each such variable leads to."""
+    """Return the service and the published port for each variable such as STRAYBIT_WEB_8000."""
     return {
         address_variable(name, port): (name, port)
         for name, service in model["services"].items()
@@ -33,7 +33,7 @@ def address_variables(model: Model) -> dict[str, tuple[str, int]]:
 
 
 def copy_addresses(services: ComposeServices) -> dict[str, str]:
-    """Return the value of each of these variables."""
+    """Return the copy's address for each variable such as STRAYBIT_WEB_8000."""
     places = address_variables(services.application.model)
     return {
         variable: format_address(*services.published(name, port))
@@ -60,7 +60,7 @@ def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[Non
 
 @contextmanager
 def setting(variables: Mapping[str, str]) -> Iterator[None]:
-    """Put these into the environment of this process, during the block."""
+    """Set environment variables of this process during the block."""
     before = {name: os.environ[name] for name in variables if name in os.environ}
     os.environ.update(variables)
     try:

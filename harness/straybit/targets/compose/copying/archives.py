@@ -24,7 +24,10 @@ Member = tuple[tarfile.TarInfo, IO[bytes] | None]
 
 
 class ContainerArchives:
-    """Those of the container with this id. Methods raise EngineError, and the errors of reading."""
+    """Reads the files of one container as archives.
+
+    Methods raise EngineError, and the errors of reading.
+    """
 
     def __init__(self, engine: Engine, id: str) -> None:
         self._engine = engine
@@ -33,14 +36,14 @@ class ContainerArchives:
         """Whether the engine refuses the archive of any path."""
 
     def find_real_paths(self, paths: Collection[str]) -> dict[str, str]:
-        """Return where each of these paths leads."""
+        """Return the real path of each of these paths in the container, with links followed."""
         if not self.must_export:
             return follow_links(self._engine, self._id, paths)
         links = {f"/{one.name}": one.linkname for one, _ in self.export() if one.issym()}
         return {path: resolve_path(path, links.get) for path in paths}
 
     def export(self) -> Generator[Member]:
-        """Yield all that the container has, also from its image, but nothing of its mounts."""
+        """Yield all files of the container, also from its image, but nothing of its mounts."""
         return self._read("export", "/")
 
     def read(self, path: str) -> Generator[Member]:
@@ -52,7 +55,10 @@ class ContainerArchives:
             yield from (one for one in members if f"/{one[0].name}/".startswith(f"{path}/"))
 
     def _read(self, kind: str, path: str) -> Generator[Member]:
-        """The SDK could not end a download early."""
+        """Yield the entries of an archive or an export, with their paths from the root.
+
+        This does not use the SDK, which could not end a download early.
+        """
         parent = dirname(path).removeprefix("/")
         with self._download(kind, path) as stream, tarfile.open(fileobj=stream, mode="r|") as tar:
             for member in tar:

@@ -1,4 +1,4 @@
-"""Start copies until one works, each with one more concession, and say what is not tested."""
+"""Start copies until one works, leaving out more each time, and say what is not tested."""
 
 from __future__ import annotations
 
@@ -59,7 +59,10 @@ class CopyStarter:
         self._may_call = may_call
         self._has_tried_empty = False
         self.may_concede = True
-        """False once copies start side by side, since the load may then be why one fails."""
+        """Whether a failed start may be retried with less.
+
+        It is false once copies start side by side, since the load may then be why one fails.
+        """
         self._concessions = Concessions(left_out=self.seed.left_out, why_empty=self.seed.why_empty)
 
     def _say_once(self, line: str) -> None:
@@ -111,7 +114,7 @@ class CopyStarter:
     # -- one attempt -------------------------------------------------------------------------------
 
     def _try(self, project: CopyProject, description: Description) -> bool:
-        """Return whether it works. If not, choose the concessions for the next attempt."""
+        """Start a copy, and return whether it works. If not, choose the next concessions."""
         with_pid_files = {one.service for one in self._pid_files} - self._original.stores.keys()
         settling = Settling(
             project, must_run=self._must_run(project), with_pid_files=with_pid_files
@@ -143,7 +146,10 @@ class CopyStarter:
         return False
 
     def _must_run(self, project: CopyProject) -> set[str]:
-        """Of an application that is down, any service without data may be a job."""
+        """Return the services whose exit means that the copy has failed.
+
+        Of an application that is down, any service without data may be a job.
+        """
         if self._original.running:
             return set(map(service_of, self._original.running))
         with_data = (one.part for one in self.seed.parts if one.is_data and one.size)
@@ -158,7 +164,7 @@ class CopyStarter:
         *,
         needed: Collection[str],
     ) -> Concessions | None:
-        """Return the least that may let these containers work, or None if nothing can."""
+        """Return the smallest concessions that may let failed containers work, or else None."""
         now = self._concessions
         services = set(map(service_of, failed))
         if not (services and self.may_concede):

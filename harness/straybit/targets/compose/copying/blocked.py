@@ -19,7 +19,10 @@ MAX_NAMED = 5
 def blocked_hosts(
     lookups: Iterable[Lookup], containers: Mapping[str, ContainerDetails], model: Model
 ) -> dict[str, list[str]]:
-    """Return them by service. The name of a service is also asked for while that is down."""
+    """Return the outside hosts that each service has looked up in vain.
+
+    The names of services are left out, since they are also asked for while those are down.
+    """
     own = _list_own_names(containers, model)
     outside = {host for one in model["services"].values() for host in extra_hosts_of(one)}
     services = {one.name: service_of(name) for name, one in containers.items()}
@@ -32,7 +35,7 @@ def blocked_hosts(
 
 
 def _list_own_names(containers: Mapping[str, ContainerDetails], model: Model) -> set[str]:
-    """A resolver also tries a name with each domain in which it searches."""
+    """Return the host names that belong to the copy itself, also with each search domain."""
     names = {"localhost"}
     domains = {"localdomain", *(one["name"] for one in (model.get("networks") or {}).values())}
     for container in containers.values():
@@ -48,13 +51,16 @@ def _list_own_names(containers: Mapping[str, ContainerDetails], model: Model) ->
 
 
 def list_hosts(hosts: list[str]) -> str:
-    """Return the first few, for a sentence."""
+    """Return the first few hosts as a list for a sentence."""
     more = f", and {len(hosts) - MAX_NAMED} more" if len(hosts) > MAX_NAMED else ""
     return ", ".join(hosts[:MAX_NAMED]) + more
 
 
 def describe_outside_addresses(model: Model, subnets: Iterable[str]) -> Iterator[str]:
-    """Yield a sentence for each in a setting. A call to one fails before anybody can see it."""
+    """Yield a sentence for each outside IP address that a setting names.
+
+    A call to such an address fails before anybody can see it.
+    """
     networks = list(map(IPv4Network, subnets))
     for host, setting in outside_hosts(model).items():
         with suppress(ValueError):  # it is a name

@@ -17,7 +17,7 @@ from straybit.targets.compose.copying.seed import Seed
 
 @dataclass(frozen=True, kw_only=True)
 class ComposeFiles:
-    """For a copy that starts the `wanted` services, and lacks those that are `left_out`.
+    """Builds the compose files of a copy that starts `wanted`, and lacks what is `left_out`.
 
     See `CopyModel` and `ServiceFacts` for the other members.
     """
@@ -47,7 +47,7 @@ class ComposeFiles:
         return replace(next_up, gaps=gaps)
 
     def build_present(self) -> CopyVersion:
-        """Return the version with which the copy begins."""
+        """Return the version of the application with which the copy begins."""
         return self._build(self._plan(), self.wanted)
 
     def build_next(self) -> CopyVersion:

@@ -29,7 +29,10 @@ class Match(Enum):
 def match_containers(
     application: Application, model: Model, containers: Mapping[str, ContainerDetails]
 ) -> dict[str, Match]:
-    """Return the match of each service in `containers`. `model` is what the files say."""
+    """Return whether each service's settings are still those of its container.
+
+    `model` is what the files say.
+    """
     matches = dict.fromkeys(containers, Match.UNKNOWN)
     with suppress(EngineError):  # the settings are then compared one by one
         _note_same(application.ask_compose(*_LIST_HASHES), containers, matches)
@@ -48,7 +51,10 @@ def match_containers(
 
 
 def _with_images_of(containers: Mapping[str, ContainerDetails], model: Model) -> Model:
-    """The name of the image is part of the hash, but is no setting."""
+    """Return the model with the image names that its containers have.
+
+    The name of the image is part of the hash, but is no setting.
+    """
     services = dict(model["services"])
     for name, container in containers.items():
         if "image" in services[name]:
@@ -66,7 +72,11 @@ def _note_same(
 
 
 def _is_comparable(service: Model, container: ContainerDetails) -> bool:
-    """`up` hashes the ids of other containers, and variables that were set only for it."""
+    """Return whether a different hash proves that a service's settings have changed.
+
+    It may not, since `up` also hashes the ids of other containers, and variables that were set only
+    for it.
+    """
     actual = container.config.environment
     written = service.get("environment") or {}
     lacks_value = any(actual.get(name) for name, value in written.items() if not value)

@@ -23,7 +23,10 @@ _DEFAULT_FOLDERS = {"secrets": "/run/secrets", "configs": "/"}
 
 @dataclass(frozen=True)
 class ContentVariables:
-    """The new variable of each content, by its kind and name, and the `values` of those."""
+    """The variables through which a copy gets the content of `secrets` and `configs`.
+
+    `names` has the new variable by kind and name, and `values` the value of each variable.
+    """
 
     names: Mapping[tuple[str, str], str] = field(default_factory=dict)
     values: Mapping[str, str] = field(default_factory=dict, repr=False)
@@ -32,7 +35,10 @@ class ContentVariables:
 def find_content_variables(
     application: Application, model: Model, containers: Mapping[str, ContainerDetails]
 ) -> ContentVariables:
-    """Return the variables that the copy's compose would lack. A container knows its value best."""
+    """Return the variables of `secrets` and `configs` that the copy's compose would lack.
+
+    A value comes from a container's file if possible, since that is the one in use.
+    """
     names: dict[tuple[str, str], str] = {}
     values: dict[str, str] = {}
     for kind, name, variable in _list_from_variables(model):
@@ -57,7 +63,7 @@ def _list_from_variables(model: Model) -> Iterator[tuple[str, str, str]]:
 
 
 def _list_places(model: Model, kind: str, name: str) -> Iterator[tuple[str, str]]:
-    """Yield each service that gets a content, with the path of its file."""
+    """Yield each service that gets a secret or a config, with the path of its file."""
     for service, settings in model["services"].items():
         for grant in settings.get(kind) or ():
             if grant["source"] == name:

@@ -100,7 +100,10 @@ def _compare_host(service: Model, container: ContainerDetails) -> Iterator[Setti
 
 
 def _environment_as_created(service: Model, actual: Config, image: Config) -> dict[str, Any]:
-    """A variable without a value may have been set only for `docker compose up`."""
+    """Return the `environment` that gives a service the variables of its container.
+
+    A variable without a value stays so, since it may have been set only for `docker compose up`.
+    """
     written = service.get("environment") or {}
     values, defaults = actual.environment, image.environment
     environment = {name: value for name, value in written.items() if not value}
@@ -112,7 +115,10 @@ def _environment_as_created(service: Model, actual: Config, image: Config) -> di
 
 
 def _words(words: tuple[str, ...] | list[str] | str) -> list[str]:
-    """Podman may give a single word as a string, and `[""]` is the engine's way to say "none"."""
+    """Return a command or an entry point as a list of words.
+
+    Podman may give a single word as a string, and `[""]` is the engine's way to say "none".
+    """
     listed = [words] if isinstance(words, str) else list(words)
     return [] if listed == [""] else listed
 

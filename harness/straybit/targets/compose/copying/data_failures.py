@@ -49,7 +49,10 @@ def _works(original: Original, name: str) -> bool:
 
 
 def _may_blame_copying(original: Original, name: str, log: str) -> bool:
-    """A copy has other addresses, and gets back the files that were deleted from an image."""
+    """Return whether the copying, and not the data, may be why a container has failed.
+
+    A copy has other addresses, and gets back the files that were deleted from an image.
+    """
     addresses = (address for one in original.running.values() for address in one.addresses)
     if any(re.search(rf"\b{re.escape(address)}\b", log) for address in addresses):
         return True

@@ -47,11 +47,17 @@ def _find_mounted_data(application: Application, say: Callable[[str], None]) -> 
 
 
 def _has_driver(volume: Model) -> bool:
-    """A driver may find data for a volume that the engine has not created yet, as on NFS."""
+    """Return whether a volume has a driver or options of its own.
+
+    A driver may find data for a volume that the engine has not created yet, as on NFS.
+    """
     return bool(volume.get("driver_opts")) or volume.get("driver", "local") != "local"
 
 
 def _can_store(use: Use) -> bool:
-    """A socket or a device has no data. A path that is missing here may be on the engine's host."""
+    """Return whether a mounted path can hold data, unlike a socket or a device.
+
+    A path that is missing here may be on the engine's host.
+    """
     path = Path(use.source.name)
     return not (path.is_socket() or path.is_char_device() or path.is_fifo())

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 _PREFIXES = ("/host_mnt", "/run/desktop/mnt/host")
-"""Where its virtual machine has the files of macOS, Linux and Windows."""
+"""The folders in which Docker Desktop's virtual machine has the files of its host."""
 _WINDOWS_DRIVE = re.compile(r"^/mnt(?=/[a-z](/|$))")
 _BY_HASH = re.compile(r"/docker-desktop-bind-mounts/[^/]+/([0-9a-f]{64})$")
-"""A path in WSL 2 is mounted under the name of the distribution and the SHA-256 of the path."""
+"""Matches a WSL 2 path as Docker Desktop mounts it: by its distribution and its SHA-256."""
 _OF_VIRTUAL_MACHINE = ("/host_mnt/", "/run/", "/var/run/", "/var/lib/docker")
 
 

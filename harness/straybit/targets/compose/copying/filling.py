@@ -24,14 +24,14 @@ from straybit_faults.disk.protocol import SNAPSHOT
 
 
 class PidFile(NamedTuple):
-    """A file at `path` in the containers of a service."""
+    """A pid file at `path` in the containers of a service."""
 
     service: str
     path: str
 
 
 def list_pid_files(seed: Seed) -> Iterator[PidFile]:
-    """Yield those in all layers and writable mounts."""
+    """Yield the pid files in all layers and writable mounts of a seed."""
     for name, traces in seed.layer_traces.items():
         yield from (PidFile(service_of(name), path) for path in traces.pid_files)
     for one in seed.parts:
@@ -44,13 +44,19 @@ def _as_seen(part: Part, path: str) -> set[PidFile]:
 
 
 def _is_needed_early(one: SeededPart) -> bool:
-    """The engine fills an empty volume from the image, and refuses a missing file or `subpath`."""
+    """Return whether a part's volume must be filled before the containers are created.
+
+    The engine fills an empty volume from the image, and refuses a missing file or `subpath`.
+    """
     return not one.size or one.part.is_file or any(use.has_subpath for use in one.part.uses)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Filling:
-    """Methods raise EngineError. `subnets` has the new range of each old one."""
+    """Fills the volumes and containers of one copy from the seed.
+
+    Methods raise EngineError. `subnets` has the new range of each old one.
+    """
 
     seed: Seed
     guardian: Guardian
@@ -64,14 +70,17 @@ class Filling:
         return [one for one in self.seed.parts if self.has_data or not one.is_data]
 
     def fill_early(self, volumes: Mapping[str, str]) -> None:
-        """Fill those of the volumes with these keys that must be ready before the containers."""
+        """Fill the volumes that must be ready before the containers. `volumes` are by key."""
         early = (one for one in self._parts if _is_needed_early(one) and one.part.key in volumes)
         self.fill({volumes[one.part.key]: one for one in early})
 
     def list_late(
         self, volumes: Mapping[str, str], containers: Mapping[str, ContainerDetails]
     ) -> dict[str, SeededPart]:
-        """Return the part for each other volume. On a private disk, it is written only once."""
+        """Return the part for each volume that is filled after the containers are created.
+
+        On a private disk, it is then written only once.
+        """
         late = (one for one in self._parts if not _is_needed_early(one) and one.part.key in volumes)
         named = {volumes[one.part.key]: one for one in late}
         return named | dict(self._list_anonymous(containers)) if self.has_data else named
@@ -110,7 +119,7 @@ class Filling:
             )
 
     def fill(self, parts: Mapping[str, SeededPart]) -> None:
-        """Put a part into each of these volumes."""
+        """Fill each of these volumes with its part of the seed."""
         if not parts:
             return
         mounts = [f"--mount=src={self.seed.volume},dst={protocol.SEED},volume-nocopy,readonly"]

@@ -12,12 +12,12 @@ from straybit.chaos.gaps import Gap
 
 
 class NoRoomError(Exception):
-    """Some files do not fit into the room that they have."""
+    """Raised when some files do not fit into the room that they have."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Load:
-    """A part or a layer, which a disk must hold in so many `copies`.
+    """The size of a part or a layer of the seed, and how many `copies` a disk must hold.
 
     `largest` has the sizes of the files that may be left out, and `omitted` of those that are.
     """
@@ -44,7 +44,7 @@ def count_bytes(loads: Iterable[Load]) -> int:
 
 
 def omit_largest(loads: Mapping[str, Load], room: int) -> dict[str, Load]:
-    """Return the loads without as few files as it takes for them to fit. Raises NoRoomError."""
+    """Leave out the fewest, largest files that let the loads fit. Raises NoRoomError."""
     files = sorted(
         (size * load.copies, name, path)
         for name, load in loads.items()

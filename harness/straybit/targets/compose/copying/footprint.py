@@ -8,11 +8,14 @@ from straybit.chaos.faults.disk_outage import format_size
 
 DISK_RESERVE_BYTES = 10**9
 MEMORY_RESERVE_BYTES = 500 * 10**6
-"""What the seed and all copies must leave to the original."""
+"""The memory that the seed and all copies must leave to the original."""
 RANGE_RESERVE = 3
-"""The address ranges that copies leave: for the user, and for routes of the engine's host."""
+"""How many address ranges copies leave free, for the user and for the host's routes."""
 MEMORY_GROWTH = 2
-"""A copy is measured before its first test, whose data and restarts take more."""
+"""The factor by which a copy's memory may grow.
+
+A copy is measured before its first test, whose data and restarts take more.
+"""
 HARNESS_BYTES = 300 * 10**6
 """The memory for straybit's own processes beside each copy."""
 MAX_START_S = 30.0
@@ -20,7 +23,9 @@ MAX_START_S = 30.0
 
 
 class Footprint(msgspec.Struct, frozen=True, kw_only=True):
-    """Sizes are in bytes. What is free has been measured while the first copy was running.
+    """The resources that one copy takes, and those that the engine has free.
+
+    Sizes are in bytes. What is free has been measured while the first copy was running.
 
     `disk` is the most that a copy can fill, and `start_s` the processor time of its start.
     Each of its `networks` takes one of the engine's address ranges.

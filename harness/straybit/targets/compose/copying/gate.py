@@ -19,7 +19,7 @@ from straybit_faults.gate import protocol
 from straybit_faults.gate.protocol import Lookup
 
 _WITHOUT_HOST = "com.docker.network.bridge.inhibit_ipv4"
-"""With this option, the engine's host has no address in the network."""
+"""The network option with which the engine's host has no address in the network."""
 _SEALED = ("--internal", "--ipv6=false", f"--opt={_WITHOUT_HOST}=true")
 _CONFINEMENT = (
     "--read-only",
@@ -39,15 +39,17 @@ _FOR_VISITOR = (
     "--env=NO_PROXY=*",
 )
 _DYNAMIC_SHARE_BITS = 2
-"""Where services have fixed addresses, all other containers take theirs from the last quarter."""
+"""The size of the range for dynamic addresses, as extra bits of the prefix.
+
+Where services have fixed addresses, all other containers take theirs from the last quarter.
+"""
 
 
 class Gate:
-    """Call `open` first. The guardian must remove the run that `labels` name.
+    """The networks of a sealed copy, and the container through which straybit reaches them.
 
-    The gate's container is also the visitor, in which the user's commands can run.
-
-    Methods raise EngineError.
+    Call `open` first. The guardian must remove the run that `labels` name. The gate's container is
+    also the visitor, in which the user's commands can run. Methods raise EngineError.
     """
 
     _agent: AgentProcess
@@ -64,7 +66,10 @@ class Gate:
         self.id = ""
 
     def open(self, keys: Sequence[str], *, fixed: Mapping[str, str]) -> Seal:
-        """Create a network for each key. Those in `fixed` get a range in place of that one."""
+        """Create a sealed network for each key, and start the gate in all of them.
+
+        A network in `fixed` gets an address range that stands in for the given one.
+        """
         subnets = {}
         for key in keys:
             name = self._networks[key] = f"straybit-copy-{secrets.token_hex(4)}"
@@ -89,7 +94,10 @@ class Gate:
         self._guardian.do(DockerCall(("network", "create", *labels, *options, name)))
 
     def _require_sealed(self, name: str) -> None:
-        """Podman drops an option that it does not know, and creates the network anyway."""
+        """Raise EngineError unless a network is internal, and has no address for the host.
+
+        Podman drops an option that it does not know, and creates the network anyway.
+        """
         reply = self._engine.ask(lambda api: api.inspect_network(name), "the copy has no network")
         options = reply.get("Options") or {}
         if not (reply.get("Internal") and options.get(_WITHOUT_HOST) == "true"):
@@ -100,7 +108,10 @@ class Gate:
             )
 
     def _create_with_range(self, name: str, old: str) -> str:
-        """Keep the range if it is free. A fixed address needs one that was asked for by number."""
+        """Create a network with the `old` range if that is free, or another. Return the range.
+
+        A fixed address needs a range that was asked for by number.
+        """
         with suppress(EngineError):
             self._create(name, *_SEALED, *_range_options(old))
             return old
@@ -122,7 +133,10 @@ class Gate:
         self._engine.ask(partial(connect, agent.name, places), "the copy has no gate")
 
     def allow(self, hosts: Collection[AllowedHost], addresses: Mapping[str, str]) -> None:
-        """Lead each name to a relay. `addresses` are from `extra_hosts`. Raises TargetError."""
+        """Let the copy reach each of these hosts through a relay.
+
+        `addresses` are from `extra_hosts`. Raises TargetError.
+        """
         if not hosts:
             return
         outside = f"straybit-relays-{secrets.token_hex(4)}"

@@ -11,7 +11,10 @@ from straybit.targets.compose.copying.footprint import Footprint
 
 
 class Handover(msgspec.Struct, frozen=True, kw_only=True):
-    """`starter` is a pickled `CopyStarter`, for the application that `key` describes."""
+    """A seed that one process passes to the others, with the actions that remove it.
+
+    `starter` is a pickled `CopyStarter`, for the application that `key` describes.
+    """
 
     key: str
     starter: bytes
@@ -24,7 +27,7 @@ class SeedKeeper(Protocol):
     owner: str
 
     def find_seed(self) -> Handover | None:
-        """Return what it has been given."""
+        """Return the seed that the keeper has been given, if any."""
 
     def keep_seed(self, handover: Handover, footprint: Footprint) -> None:
-        """Return once it has taken on the removal of the seed."""
+        """Give the keeper a seed, and return once it has taken on the seed's removal."""

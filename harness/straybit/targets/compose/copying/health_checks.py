@@ -19,13 +19,16 @@ from straybit.targets.compose.description.links import Model
 START_INTERVAL_API = "1.44"
 """The version of the engine's API that has added `start_interval`. It came with Engine 25."""
 QUICK_S = 1.0
-"""The interval while a service starts, unless another one waits for it."""
+"""The interval of a health check while its service starts, unless another one waits for it."""
 MAX_FIRST_S = 30.0
 """The longest time until the first check. It is the engine's default interval."""
 CALM_S = 5.0
-"""The interval to which a shorter one grows once the service is healthy."""
+"""The interval to which a shorter health check slows down once its service is healthy."""
 MIN_CALM_RETRIES = 3
-"""With fewer, one slow check could make a service unhealthy that is not so in the original."""
+"""The fewest retries that a slowed health check may have.
+
+With fewer, one slow check could make a service unhealthy that is not so in the original.
+"""
 
 _SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9}
 _PART_OF_DURATION = re.compile(r"([\d.]+)([^\d.]+)")
@@ -72,7 +75,9 @@ def read_schedule(service: Model, image_config: Mapping[str, Any]) -> Schedule |
 
 
 def with_early_start(old: Schedule, *, is_awaited: bool) -> Schedule:
-    """Check a service early. Failures count from the same time on as before.
+    """Return a schedule whose first check comes early.
+
+    Failures count from the same time on as before.
 
     A check may pass too soon, as that of PostgreSQL does during its set-up. If another service
     waits for it, a quicker check would cause a race that the original does not have.
@@ -83,7 +88,10 @@ def with_early_start(old: Schedule, *, is_awaited: bool) -> Schedule:
 
 
 def with_calm_checks(old: Schedule) -> Schedule:
-    """Check a healthy service less often. Half of its patience moves to the start period."""
+    """Return a schedule that checks a healthy service less often.
+
+    Half of its patience moves to the start period.
+    """
     half_s = old.patience_s / 2
     retries = math.ceil(half_s / CALM_S)
     if old.interval_s >= CALM_S or retries < MIN_CALM_RETRIES:
@@ -93,14 +101,14 @@ def with_calm_checks(old: Schedule) -> Schedule:
 
 
 def with_bounded_interval(old: Schedule) -> Schedule:
-    """Check a service in time on an engine that has no `start_interval`."""
+    """Return a schedule with a bounded interval, for an engine without `start_interval`."""
     interval_s = min(old.interval_s, MAX_FIRST_S)
     return replace(old, interval_s=interval_s, retries=round(old.patience_s / interval_s))
 
 
 @dataclass(frozen=True, kw_only=True)
 class HealthChecks:
-    """Schedules the checks of these `services`.
+    """Chooses the times of the health checks of these `services` in a copy.
 
     They `may_slow_down` unless a service acts on their results, as a proxy does.
     """

@@ -26,7 +26,10 @@ from straybit.targets.compose.containers.group import ContainerGroup
 
 @dataclass(frozen=True)
 class Identity:
-    """An empty `host_name` is left to the engine. `addresses` are by network."""
+    """The host name and the IP addresses that a container of a copy must have.
+
+    An empty `host_name` is left to the engine. `addresses` are by network.
+    """
 
     host_name: str = ""
     addresses: Mapping[str, str] = field(default_factory=dict)
@@ -40,7 +43,10 @@ def generated_host_name(id: str) -> str:
 def give_identities(
     application: ContainerGroup, guardian: Guardian, identities: Mapping[str, Identity]
 ) -> None:
-    """Replace these containers, and those that refer to them. None may have started."""
+    """Create containers again with these identities, and also those that refer to them.
+
+    None of them may have started.
+    """
     engine = application.engine
     ids = {name: summary.id for name, summary in application.by_name().items()}
     containers = {

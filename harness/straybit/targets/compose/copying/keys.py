@@ -21,11 +21,11 @@ class Treatment(Enum):
     PASSES = auto()
     DROPPED = auto()
     REWRITTEN = auto()
-    """Only the value that `model` makes for the copy gets in."""
+    """The copy gets only the value that `model` makes for it."""
     WAY_OUT = auto()
-    """The service that has it is left out."""
+    """A service that has the key is left out of the copy."""
     BY_VALUE = auto()
-    """It passes, unless `ways_out` finds that its value is a way out."""
+    """The copy takes the key, unless `ways_out` finds that its value leads out of the copy."""
 
 
 @dataclass(frozen=True)
@@ -265,7 +265,7 @@ class Setting:
 
     @property
     def path(self) -> str:
-        """Its full name, such as `services.web.build.tags`."""
+        """The key's full name, such as `services.web.build.tags`."""
         return ".".join((*self.parents, self.key))
 
 

@@ -39,7 +39,7 @@ from straybit_faults.disk.copy_protocol import MAX_OMITTED_FILES, Change, PartSi
 from straybit_faults.disk.files import CHUNK_BYTES
 
 MAX_REQUESTS = 60
-"""With more places than these, one export of the whole container is quicker."""
+"""How many paths of a layer are read one by one. With more, one whole export is quicker."""
 _ENGINES_FILES = ("/sbin/docker-init", "/usr/sbin/docker-init", "/dev", "/proc", "/sys")
 
 _RACES = (EngineError, tarfile.TarError, HTTPError)
@@ -54,7 +54,7 @@ class _Version(NamedTuple):
 
 
 class LayerCopy:
-    """The layer of one container, in the archive `file`. That is whole once it has rested.
+    """A copy of one container's layer, in the archive `file`. That is whole once it has rested.
 
     It lacks the `omitted` files, whose paths count from the root. For `kept`, see `Disposables`.
     The data of a known `store` is kept, too, since that may be in /tmp.
@@ -92,11 +92,11 @@ class LayerCopy:
         self.size = 0
 
     def __getstate__(self) -> dict[str, object]:
-        """Another process only fills copies from it."""
+        """Return the state to pickle, without file versions: other processes only fill copies."""
         return {**vars(self), "_versions": None}
 
     def measure(self) -> PartSize:
-        """Return its size without storing it. Raises EngineError."""
+        """Return the layer's size and its largest files, without storing it. Raises EngineError."""
         sizes, linked = {}, set()
         with suppress(tarfile.TarError, HTTPError):  # `read_all` has a limit of its own
             for member, _ in self._members(self._list()):
@@ -115,7 +115,7 @@ class LayerCopy:
         return sorted(self._growing)
 
     def read_growing(self, name: str, is_strict: bool) -> Change | None:
-        """Note the length that a growing file has now."""
+        """Note the length that a growing file has now, and return its change, if any."""
         if not (self._versions and self._must_rest(name, is_strict)):
             return None
         before = self._versions[name]
@@ -131,7 +131,7 @@ class LayerCopy:
         return Change(f"/{name}")
 
     def read_all(self, is_strict: bool = True, *, listed: Layer | None = None) -> Change | None:
-        """Read it again, and return a change since the last time. Raises NoRoomError.
+        """Read the layer again, and return a change since the last time. Raises NoRoomError.
 
         For the first reading, its files may have been `listed` before.
         """
@@ -193,7 +193,10 @@ class LayerCopy:
         return read_layer(self._engine, self._container.id, skip=())
 
     def _members(self, layer: Layer) -> Iterator[Member]:
-        """The archive of a folder would also have what is mounted below it."""
+        """Yield the archive entries of a layer, without anything that is mounted.
+
+        The archive of a folder would also have what is mounted below it.
+        """
         mounted = _as_prefixes(self._points)
         paths = {one for one in (*layer.files, *layer.added) if not f"{one}/".startswith(mounted)}
         around_mounts = {str(one) for point in self._points for one in PurePosixPath(point).parents}
@@ -230,14 +233,14 @@ class LayerCopy:
                 yield member, archive.extractfile(member) if member.isfile() else None
 
     def count_files_below(self, points: Collection[str]) -> Counter[str]:
-        """Count its files at each of these mount points. Empty ones are left out."""
+        """Count the layer's files below each of these mount points, apart from empty ones."""
         below = _as_prefixes(points)
         files = (f"/{member.name}" for member, _ in self._stored() if member.size)
         paths = [path for path in files if f"{path}/".startswith(below)]
         return Counter(filter(None, (point_around(path, points) for path in paths)))
 
     def find_traces(self, subnets: Collection[str]) -> Traces:
-        """Return those among its files."""
+        """Return the layer's pid files, and its files with an address in one of the `subnets`."""
         pid_files, address_files = [], []
         for member, file in self._stored():
             path = f"/{member.name}"

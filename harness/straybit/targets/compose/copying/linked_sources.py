@@ -39,7 +39,10 @@ def _list_places(model: Model) -> Iterator[tuple[dict[str, Any], str]]:
 
 
 def _follow(source: Path, sources: Collection[Path]) -> Path:
-    """Links above all sources stay, since they may only exist on this machine, as on macOS."""
+    """Return where a source's links lead, if it is a folder inside another source.
+
+    Links above all sources stay, since they may only exist on this machine, as on macOS.
+    """
     around = [folder for folder in source.parents[:-1] if folder in sources]
     is_file = os.path.exists(source) and not os.path.isdir(source)  # noqa: PTH110, PTH112 - they ignore a lack of permission
     if is_file or not around:

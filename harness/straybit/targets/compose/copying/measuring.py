@@ -22,14 +22,14 @@ UNCOUNTED_BYTES = 500 * 10**6
 
 
 class Usage(NamedTuple):
-    """The memory without the cache of files, and the processor time so far."""
+    """What containers use: memory without the cache of files, and processor time so far."""
 
     memory: int = 0
     processor_s: float = 0.0
 
 
 def measure_usage(engine: Engine, ids: Iterable[str]) -> Usage:
-    """Return the sum for these containers."""
+    """Return the memory and the processor time that these containers use together."""
     memory, nanoseconds = 0, 0
     for id in ids:
         with suppress(EngineError):  # it has just exited, or the engine keeps no accounts

@@ -26,7 +26,7 @@ BRIDGE = "straybit-bridge"
 """The key of the network that stands in for the engine's default one."""
 
 _OPT_OUT_LABELS = {"traefik.enable": "false"}
-"""By default, Traefik also routes to a container without labels."""
+"""The labels that hide a copy from Traefik, which by default also routes without labels."""
 _LOCAL_LOGS = ("json-file", "local", "none")
 _SECURITY_OPTIONS = (
     "apparmor",
@@ -36,7 +36,10 @@ _SECURITY_OPTIONS = (
     "seccomp",
     "writable-cgroups",
 )
-"""With `systempaths`, root could write to the settings of the host's kernel."""
+"""The `security_opt` entries that a copy keeps.
+
+With `systempaths`, root could write to the settings of the host's kernel.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,14 +50,14 @@ class ServiceFacts:
     image_config: Mapping[str, Any] = field(default_factory=dict)
     container_names: Collection[str] = ()
     environment: Mapping[str, str] = field(default_factory=dict)
-    """That of its container, if it has one."""
+    """The environment of the service's container, if it has one."""
     defaults: Mapping[str, str] = field(default_factory=dict)
-    """The variables that keep it from calling its makers."""
+    """The variables that keep the service from calling its makers, as for updates."""
     added_volumes: Collection[str] = ()
     moved_points: Mapping[str, str] = field(default_factory=dict)
     """The real path of each mount that must not lead through a link; see `archives`."""
     view_socket: str = ""
-    """The path of the socket that it gets in place of the engine's."""
+    """The path of the socket that the service gets in place of the engine's."""
 
     @property
     def has_image(self) -> bool:
@@ -77,7 +80,7 @@ class Seal:
 
 @dataclass(frozen=True, kw_only=True)
 class CopyModel:
-    """The copy has the services in `facts`, of which it starts the `wanted` ones.
+    """Builds the compose file of a copy that has the services in `facts`, and starts `wanted`.
 
     `volumes` has the name of each new volume by its key, and `files` the path of each copied file.
     `content_variables` has the new variable of some `secrets` and `configs`, by kind and name.
@@ -93,10 +96,10 @@ class CopyModel:
     seal: Seal
     content_variables: Mapping[tuple[str, str], str] = field(default_factory=dict)
     has_start_interval: bool = True
-    """Whether the engine knows that key of a `healthcheck`."""
+    """Whether the engine knows the key `start_interval` of a `healthcheck`."""
 
     def build(self) -> dict[str, Any]:
-        """Return the content of the file."""
+        """Return the content of the copy's compose file."""
         services = {name: self._service(name) for name in self.facts}
         networks = self.seal.networks
         volumes = self._volumes(services)
@@ -139,7 +142,11 @@ class CopyModel:
         return volumes
 
     def _own_volume(self, key: str, old: Model | None) -> dict[str, Any]:
-        """`down --volumes` must keep what it keeps of the original, such as a mounted folder."""
+        """Return the declaration of a volume that the copy has for itself.
+
+        `down --volumes` must keep what it keeps of the original, such as a mounted folder, so such
+        a volume is external.
+        """
         labels = {label: escape_dollars(value) for label, value in self.seal.labels.items()}
         removable = {"name": self.volumes[key], "labels": labels}
         if old and is_in_memory(old):
@@ -181,7 +188,10 @@ class CopyModel:
         )
 
     def _hook(self, old: Model, name: str) -> dict[str, Any]:
-        """What a hook does not set, compose takes from the copy of its service."""
+        """Return the settings of a service's `pre_start` hook in the copy.
+
+        What a hook does not set, compose takes from the copy of its service.
+        """
         facts = replace(self.facts[name], container_names=())
         hook = self._container(old, keys.CONTAINER_HOOK, facts)
         hook["volumes"] = self.plan.mounts_of(old, self.files) + view_mounts(old, facts.view_socket)
@@ -192,7 +202,10 @@ class CopyModel:
         return {key: value for key, value in hook.items() if key in own_keys}
 
     def _build(self, old: Model) -> dict[str, Any]:
-        """Another service is a context only if it is built, too."""
+        """Return a service's `build` in the copy.
+
+        Another service stays a context only if it is built, too. Otherwise, its image is used.
+        """
         contexts = dict(old.get("additional_contexts") or {})
         for name, facts in self.facts.items():
             for key, context in contexts.items():
@@ -214,7 +227,10 @@ class CopyModel:
     def _container(
         self, settings: Model, table: keys.Table, facts: ServiceFacts, *, name: str = ""
     ) -> dict[str, Any]:
-        """Return the part that a service and a hook have in common. A hook has no `name`."""
+        """Return the copy's settings that a service and a hook have in common.
+
+        A hook has no `name`.
+        """
         seal = self.seal
         old = self._moved({**settings, "environment": _environment(settings, facts)})
         service = keys.passing(old, table)
@@ -239,7 +255,11 @@ class CopyModel:
         return service
 
     def _place(self, key: str, service: Model, facts: ServiceFacts, name: str) -> dict[str, Any]:
-        """Keep the names that depend on the original's: of its containers, and `NAME.NETWORK`."""
+        """Return a service's settings in one network of the copy.
+
+        They keep the aliases that depend on the original's names: those of its containers, and
+        `NAME.NETWORK`.
+        """
         old = (service.get("networks") or {}).get(key) or {}
         aliases = [*(old.get("aliases") or ()), *facts.container_names]
         aliases += filter(None, [service.get("container_name")])
@@ -295,7 +315,7 @@ def _own_networks(service: Model) -> list[str]:
 
 
 def fixed_addresses(services: Mapping[str, Model]) -> Iterator[str]:
-    """Yield each `ipv4_address`."""
+    """Yield each `ipv4_address` that these services have."""
     for service in services.values():
         places = (service.get("networks") or {}).values()
         yield from (one["ipv4_address"] for one in places if one and one.get("ipv4_address"))
@@ -311,7 +331,10 @@ def extra_hosts_of(service: Model) -> dict[str, str]:
 
 
 def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
-    """A variable may have been set only for `docker compose up`."""
+    """Return a service's variables in the copy, with its container's values for empty ones.
+
+    A variable may have been set only for `docker compose up`.
+    """
     environment = {**facts.defaults, **(service.get("environment") or {})}
     for name, value in environment.items():
         if not value and facts.environment.get(name):
@@ -320,7 +343,10 @@ def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
 
 
 def _depending_only_on(names: Collection[str], service: dict[str, Any]) -> dict[str, Any]:
-    """A job that has finished in the original does not run again, as after a crash."""
+    """Return a service without its `depends_on` and `links` to any but these services.
+
+    A job that has finished in the original does not run again, as after a crash.
+    """
     dependencies = service.get("depends_on") or {}
     service["depends_on"] = {name: dependencies[name] for name in dependencies if name in names}
     if links := service.get("links"):

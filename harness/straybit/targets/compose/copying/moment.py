@@ -24,11 +24,17 @@ from straybit_faults.disk.copy_protocol import Change
 
 STRICT_ROUNDS = 3
 MIN_FAILURES = 3
-"""Of one reading, after those. A large application may need all its time to show what is busy."""
+"""How often a reading must see changes, after the strict rounds, before the wait may end.
+
+A large application may need all its time to show what is busy.
+"""
 QUICK_ATTEMPTS = 10
 
 Reading = Callable[[bool], Change | None]
-"""Copies what has changed, and returns one such change. It is told whether to be strict."""
+"""A function that copies what has changed, and returns one such change.
+
+It is told whether to be strict.
+"""
 Readings = Mapping[str, Reading]
 
 
@@ -40,7 +46,9 @@ def await_moment(
     at_once: int = 1,
     now: Callable[[], float] = time.monotonic,
 ) -> dict[str, Change]:
-    """Return nothing once a round has seen no change, or else the last changes by their reading.
+    """Repeat the readings until a round sees no change, or the time is up.
+
+    Return nothing in the first case, and otherwise the last changes by their reading.
 
     Each full reading must have been made once before. It may add quick ones.
     Up to `at_once` full readings are made at the same time.
@@ -67,7 +75,10 @@ def await_moment(
 
 
 def _find_moment(quick: Readings, is_strict: bool) -> dict[str, Change]:
-    """Return nothing once the quick readings are of one moment. The last to change goes first."""
+    """Repeat the quick readings until they are of one moment, and return any changes left.
+
+    The reading that has changed last goes first.
+    """
     order = list(quick)
     changes: dict[str, Change] = {}
     for _ in range(QUICK_ATTEMPTS):

@@ -38,7 +38,7 @@ class Source(NamedTuple):
         return f"the volume {self.name}" if self.is_volume else _shown(self.name)
 
     def is_inside(self, other: Source) -> bool:
-        """Return whether it is below another folder."""
+        """Return whether this source is a path below another one."""
         are_paths = not (self.is_volume or other.is_volume)
         return are_paths and PurePosixPath(other.name) in PurePosixPath(self.name).parents
 
@@ -52,23 +52,26 @@ class Use:
     source: Source
     is_writable: bool
     key: str = ""
-    """The name of its volume in the compose file."""
+    """The name of the mount's volume in the compose file."""
     container: str = ""
     has_subpath: bool = False
     is_private: bool = False
-    """Whether it gives its source a label of SELinux that locks all other containers out."""
+    """Whether the mount gives its source an SELinux label that locks other containers out."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Part:
-    """A source that is copied. `key` names its volume in the copy, unless that is anonymous."""
+    """A volume, folder or file of the original that is copied.
+
+    `key` names its volume in the copy, unless that is anonymous.
+    """
 
     source: Source
     key: str
     uses: tuple[Use, ...]
     is_file: bool
     excluded: tuple[str, ...]
-    """The paths of the other parts inside it."""
+    """The paths of the other parts inside this one."""
 
     def __str__(self) -> str:
         first = self.uses[0]
@@ -76,7 +79,7 @@ class Part:
 
     @property
     def services(self) -> set[str]:
-        """The services that mount it."""
+        """The services that mount this part."""
         return {use.service for use in self.uses}
 
 
@@ -151,7 +154,10 @@ def _shown(path: str) -> str:
 
 
 class MountPlan:
-    """`facts` has each source that exists. `stores` are services, and `folder` is the project's."""
+    """Decides which mounts a copy shares with the original, and which are copied.
+
+    `facts` has each source that exists. `stores` are services, and `folder` is the project's.
+    """
 
     def __init__(
         self,
@@ -174,7 +180,7 @@ class MountPlan:
             for use in uses
             if self._leads_out(use.source)
         } | dict(find_users_of_drivers(model))
-        """A clause for each service that has such a mount."""
+        """The reason for each service that has a mount which leads out of a copy."""
         storing = [source for source in self._uses if not self._stores_nothing(source)]
         self._written = [source for source in storing if self._is_written(source)]
         copied = list(filter(self._is_copied, storing))
@@ -185,7 +191,10 @@ class MountPlan:
         """The mounts of sockets and devices, which stay as they are."""
 
     def _leads_out(self, source: Source) -> bool:
-        """A copy of a socket leads nowhere. In the project's own folder, one is only left over."""
+        """Return whether a source has a socket or a device that leads out of a copy.
+
+        A copy of a socket leads nowhere. In the project's own folder, one is only left over.
+        """
         facts = self._facts.get(source)
         if facts is None or facts.is_harmless or source.is_volume:
             return False
@@ -204,7 +213,10 @@ class MountPlan:
         return source in self._facts and self._facts[source].kind == "file"
 
     def _is_copied(self, source: Source) -> bool:
-        """The engine would create a source that is missing."""
+        """Return whether a copy needs its own version of a source.
+
+        That includes a missing source, since the engine would create it.
+        """
         facts = self._facts.get(source)
         if facts is None or facts.has_special_file or source in self._written:
             return True
@@ -226,7 +238,7 @@ class MountPlan:
         )
 
     def needed(self, left_out: Collection[str]) -> list[Part]:
-        """Return the parts that any other service can see."""
+        """Return the parts that are visible to any service that is not `left_out`."""
         mounted = [one.source for one in self.parts.values() if one.services.difference(left_out)]
         return [
             part
@@ -261,7 +273,11 @@ class MountPlan:
                 yield _on_part({**place, "read_only": mount.get("read_only")}, part, {})
 
     def _is_shown_in(self, part: Part, outer: Part) -> bool:
-        """The project's folder is mounted for its code. Sharing a store's disk would cost tests."""
+        """Return whether a part is mounted again inside an outer part that contains it.
+
+        The project's folder is mounted for its code, so a store's data stays hidden there. Sharing
+        a store's disk would cost tests.
+        """
         is_project = outer.source == self._folder or self._folder.is_inside(outer.source)
         is_of_store = any(use.is_writable and use.service in self._stores for use in part.uses)
         is_hidden = is_project and is_of_store and part.source not in self.with_settings
@@ -273,7 +289,10 @@ def _relative(inner: Source, outer: Source) -> str:
 
 
 def _as_shared(mount: Model) -> dict[str, Any]:
-    """The engine fills an empty volume from the image, even if it is read-only."""
+    """Return a mount as a copy shares it with the original: read-only, and never filled.
+
+    The engine fills an empty volume from the image, even if it is read-only.
+    """
     shared = {**mount, "read_only": True}
     if mount["type"] == "volume":
         shared["volume"] = {**(mount.get("volume") or {}), "nocopy": True}
@@ -281,7 +300,10 @@ def _as_shared(mount: Model) -> dict[str, Any]:
 
 
 def _on_part(mount: Model, part: Part, files: Mapping[Source, str]) -> dict[str, Any]:
-    """As with a bind mount, the image's own files at that place stay hidden."""
+    """Return a mount that leads to the copy of its source.
+
+    As with a bind mount, the image's own files at that place stay hidden.
+    """
     place = {"target": mount["target"], "read_only": bool(mount.get("read_only"))}
     if part.is_file:
         return {"type": "bind", "source": files[part.source], **place}

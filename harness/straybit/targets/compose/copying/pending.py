@@ -15,16 +15,20 @@ from straybit.targets.compose.copying.versions import Versions
 
 @dataclass(frozen=True)
 class PendingChanges:
-    """`containers` has one of each service that has any. Methods raise EngineError."""
+    """Finds what the next `up` would change. Methods raise EngineError.
+
+    `containers` has one container of each service that has any.
+    """
 
     engine: Engine
     versions: Versions
     containers: Mapping[str, ContainerDetails]
 
     def find(self, started: Collection[str], new: Collection[str]) -> NextUp:
-        """Compare the services that have been `started`. The `new` ones have never run.
+        """Return the changes of the next `up` in the `started` services, and the `new` ones.
 
-        Without any other change, those may be services that the user never starts.
+        The `new` ones have never run. Without any other change, they may be services that the user
+        never starts.
         """
         changes = list(filter(None, map(self._compare, started)))
         if not changes:
@@ -77,7 +81,7 @@ class PendingChanges:
 
 
 def _without_defaults(image: str) -> str:
-    """Podman reports the whole name of an image."""
+    """Return an image's name without the default registry and tag, which Podman reports."""
     for prefix in ("localhost/", "docker.io/", "library/"):
         image = image.removeprefix(prefix)
     return image.removesuffix(":latest")

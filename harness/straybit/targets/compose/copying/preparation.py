@@ -20,12 +20,12 @@ VARIABLE = "PREPARED"
 TIMEOUT_S = 300.0
 VISITS = 3
 MAX_OUTPUT_BYTES = 32 * 1024
-"""Each later command gets it as a variable."""
+"""How much `prepare` may print. Each later command gets its output as a variable."""
 
 
 @contextmanager
 def prepared(services: ComposeServices, commands: Mapping[str, str]) -> Iterator[None]:
-    """Run each once, and give what they have printed to all commands of the block.
+    """Run the commands of `prepare`, and give their output to all commands of the block.
 
     Raises TargetError and BackendError.
     """
@@ -47,7 +47,10 @@ def prepared(services: ComposeServices, commands: Mapping[str, str]) -> Iterator
 
 
 def _visit_pages(services: ComposeServices) -> None:
-    """Attaching has closed the pooled connections, and the next request on each may fail."""
+    """Request each caller's pages a few times, to renew its connections.
+
+    Attaching has closed the pooled connections, and the next request on each may fail.
+    """
     client = PageClient(services)
     for name in services.names:
         caller = services.description.callers.get(service_of(name))

@@ -10,7 +10,7 @@ _DEFAULT_POOLS: Iterable[Mapping[str, Any]] = (
     *({"Base": f"172.{number}.0.0/16", "Size": 16} for number in range(17, 32)),
     {"Base": "192.168.0.0/16", "Size": 20},
 )
-"""Docker's 31 ranges, as in moby's `ipamutils`. Its description of itself omits them."""
+"""Docker's 31 default address ranges, as in moby's `ipamutils`. `docker info` omits them."""
 
 
 def count_free_ranges(info: Mapping[str, Any], networks: Iterable[Mapping[str, Any]]) -> int:
@@ -36,7 +36,10 @@ def _list_subnets(networks: Iterable[Mapping[str, Any]]) -> Iterator[IPv4Network
 
 
 def _count_free(base: IPv4Network, prefix_length: int, taken: Iterable[IPv4Network]) -> int:
-    """A pool may have millions of ranges, so this counts them by their addresses."""
+    """Return how many ranges of a pool overlap none of the `taken` subnets.
+
+    A pool may have millions of ranges, so this counts them by their addresses.
+    """
     prefix_length = max(prefix_length, base.prefixlen)
     blocked = set()
     for subnet in taken:

@@ -78,7 +78,10 @@ class Revision:
         return any(changed.is_relative_to(real_path) for changed in self._changed)
 
     def read_model(self, newer: Model) -> dict[str, Any]:
-        """Return its model, with all profiles. A path of `newer` is spelled as it is there."""
+        """Return the revision's compose model, with all profiles.
+
+        A path that `newer` also has is spelled as it is there.
+        """
         files = [self._at_revision(file) for file in self._application.files]
         if not files[0].is_file():
             name = os.path.relpath(self._application.files[0])
@@ -110,7 +113,10 @@ class Revision:
 
     @contextmanager
     def _linking_untracked(self) -> Iterator[None]:
-        """Compose may need a file that is in no revision, such as `.env`. A build gets none."""
+        """Link the untracked files into the checkout during the block.
+
+        Compose may need a file that is in no revision, such as `.env`. A build gets none.
+        """
         untracked = self._git("ls-files", "--others", "--directory", "-z").split("\0")
         links = [self._tree / path for path in untracked if path]
         links = [link for link in links if not os.path.lexists(link)]

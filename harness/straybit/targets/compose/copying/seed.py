@@ -46,7 +46,9 @@ _PAUSE_UNDO = "pause"
 
 
 class Seed:
-    """Takes it, and keeps it until `close`. Raises TargetError and BackendError.
+    """The files of an application at one moment, taken on construction and kept until `close`.
+
+    Raises TargetError and BackendError. Raises TargetError and BackendError.
 
     `owner` identifies the process for whose life it is needed.
     """
@@ -67,14 +69,14 @@ class Seed:
         self.volume = f"straybit-{original.application.project}-seed-{secrets.token_hex(3)}"
         self.parts: list[SeededPart] = []
         self.layers: dict[str, LayerCopy] = {}
-        """By container."""
+        """The copy of each container's layer, by container."""
         self.layer_traces: dict[str, Traces] = {}
         self.missing: set[Source] = set()
         """The sources that the engine does not have."""
         self.left_out: dict[str, str] = {}
         """The services that no copy can have, each with the reason."""
         self.why_empty = ""
-        """Why it lacks the data, if it does."""
+        """Why the seed lacks the application's data, if it does."""
         self.omitted_files: list[Gap] = []
         """A gap for each part or layer that lacks its largest files."""
         self.removal: list[FolderRemoval | Removal] = []
@@ -93,7 +95,7 @@ class Seed:
         self._cleanup.close()
 
     def abandon(self) -> None:
-        """Leave its `removal` to another process."""
+        """Leave the seed's `removal` to another process."""
         self._guardian.abandon()
 
     def _plan_removal(self, action: FolderRemoval | Removal) -> None:
@@ -101,7 +103,7 @@ class Seed:
         self._guardian.set_undo("seed", self.removal)
 
     def __getstate__(self) -> dict[str, object]:
-        """Another process only fills copies from it."""
+        """Return the public state for pickling, since another process only fills copies from it."""
         return {name: value for name, value in vars(self).items() if not name.startswith("_")}
 
     @property
@@ -117,7 +119,7 @@ class Seed:
         )
 
     def moved_points(self, service: str) -> Mapping[str, str]:
-        """Return the path at which a copy must have each of some mounts of a service."""
+        """Return the real path at which a copy must have each moved mount of a service."""
         return self.layers[service].moved_points if service in self.layers else {}
 
     @cached_property

@@ -31,12 +31,17 @@ from straybit_faults.disk.conventions import Disposables
 from straybit_faults.disk.copy_protocol import MeasurePart, PartSize, Traces
 
 USABLE_SHARE = 0.9
-"""Of the room, if files must be left out. The others may grow while they are being copied."""
+"""The share of the room that is used if files must be left out.
+
+The other files may grow while they are being copied.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SeededPart:
-    """A part that has the `name` in the seed. A folder with code or settings has no data.
+    """A part of the application's files, which has the `name` in the seed.
+
+    A folder with code or settings has no data.
 
     It lacks the `omitted` files, and its `disposables` need not rest.
     """
@@ -53,7 +58,10 @@ class SeededPart:
 
 @dataclass(frozen=True, kw_only=True)
 class Selection:
-    """The `layers` are by container, and have been read once."""
+    """The parts and layers that the seed takes, and what it lacks.
+
+    The `layers` are by container, and have been read once.
+    """
 
     parts: list[SeededPart]
     layers: dict[str, LayerCopy] = field(default_factory=dict)
@@ -63,7 +71,7 @@ class Selection:
 
 @dataclass(frozen=True, kw_only=True)
 class Selector:
-    """Chooses for an engine that can spare `room` bytes.
+    """Chooses the files of a seed, for an engine that can spare `room` bytes.
 
     The layers of the `containers` are kept in `folder`, which may be on another disk.
     """
@@ -78,7 +86,10 @@ class Selector:
     room: int
 
     def select(self, parts: Mapping[str, Part]) -> Selection:
-        """Take all, or all but the largest files, or else no data. Raises TargetError."""
+        """Select all files if they fit, or else all but the largest, or else no data.
+
+        Raises TargetError.
+        """
         seeded, loads = [], {}
         for name, part in parts.items():
             one, loads[name] = self._measure(name, part)
@@ -141,7 +152,7 @@ class Selector:
         return Selection(parts=smaller, layers=self._read_layers(loads), omitted_files=gaps)
 
     def _without_data(self, parts: list[SeededPart], loads: Mapping[str, Load]) -> Selection:
-        """Keep the folders with code or settings, as far as they fit."""
+        """Select only the folders with code or settings, as far as they fit."""
         limit = f"the {format_size(self.room)} that the engine's disk can spare"
         why_empty = f"with the files in its containers, it needs more than {limit}"
         if count_bytes(loads.values()) > self.room:
@@ -156,7 +167,7 @@ class Selector:
         return Selection(parts=kept, why_empty=why_empty)
 
     def _read_layers(self, loads: Mapping[str, Load]) -> dict[str, LayerCopy]:
-        """Read them into the room that the parts leave. Raises NoRoomError."""
+        """Read the containers' layers into the room that the parts leave. Raises NoRoomError."""
         of_parts = (load for name, load in loads.items() if name not in self.containers)
         room = self.room - count_bytes(of_parts)
         if room < 0:
@@ -192,9 +203,10 @@ class Selector:
 
 
 def _load_of(measured: PartSize, *, is_of_store: bool) -> Load:
-    """A store that lacked one file would seem to be damaged, so it keeps them all.
+    """Return the room that a part or a layer needs, and the files that may be left out.
 
-    The seed and a copy each need the room. With clones, only what a copy writes does.
+    A store that lacked one file would seem to be damaged, so it keeps them all. The seed and a copy
+    each need the room. With clones, only what a copy writes does.
     """
     largest = {} if is_of_store else measured.largest
     return Load(size=measured.size, copies=1 if measured.can_clone else 2, largest=largest)

@@ -27,7 +27,7 @@ class Belongings:
     volumes: Collection[str]
     paths: Collection[str]
     special_points: Collection[str]
-    """Where something is mounted that stores nothing, such as /dev/null."""
+    """The mount points of things that store nothing, such as /dev/null."""
     earlier_volumes: Collection[str]
     networks: Collection[str]
     engine_host: str = ""
@@ -35,7 +35,10 @@ class Belongings:
     def find_breaches(
         self, container: Mapping[str, Any], is_member: Callable[[str], bool]
     ) -> Iterator[str]:
-        """Yield a clause for each. `is_member` tells whether the copy has a container's id."""
+        """Yield a clause for each way in which a container could reach beyond the copy.
+
+        `is_member` tells whether the copy has a container's id.
+        """
         for mount in container["Mounts"]:
             if self._leads_to_engine(mount):
                 yield f"it reaches the engine through {mount['Source']}"
@@ -56,7 +59,10 @@ class Belongings:
             yield "it has privileges on the host"
 
     def _leads_to_engine(self, mount: Mapping[str, Any]) -> bool:
-        """A socket also takes requests in a read-only mount, and in one of its folder."""
+        """Return whether a mount has the engine's socket.
+
+        A socket also takes requests in a read-only mount, and in a mount of its folder.
+        """
         if mount["Type"] != "bind" or mount["Source"] in self.paths:
             return False
         sockets = (USUAL_SOCKET, "/run/docker.sock", self.engine_host.removeprefix("unix://"))

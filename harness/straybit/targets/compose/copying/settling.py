@@ -13,16 +13,19 @@ from straybit.targets.compose.copying.project import CopyProject
 from straybit.targets.compose.description.links import ports_of
 
 STEADY_S = 1.5
-"""How long a container without a `healthcheck` must have been running."""
+"""How long a container without a `healthcheck` must run to count as working."""
 PID_CHECK_S = 10.0
-"""How long one with a pid file may take to look at that, unless it listens before."""
+"""How long a container with a pid file may take to check that file, unless it listens before."""
 CRASH_LOOP_S = 20.0
-"""How long one may keep exiting while all the others work."""
+"""How long a container may keep exiting while all the others work."""
 POLL_S = 0.2
 
 
 class Settling:
-    """Only an exit of a service that `must_run` is a failure. Methods raise EngineError."""
+    """Starts a copy, and waits until each of its containers works or has failed.
+
+    Only an exit of a service that `must_run` is a failure. Methods raise EngineError.
+    """
 
     def __init__(
         self, project: CopyProject, *, must_run: Collection[str], with_pid_files: Collection[str]

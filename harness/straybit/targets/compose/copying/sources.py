@@ -18,7 +18,7 @@ _MISSING = "source path does not exist: "
 
 
 def start_copy_agent(image: str, mounts: Iterable[str], labels: Mapping[str, str]) -> AgentProcess:
-    """Start the agent with these options of `docker run`."""
+    """Start the container that copies files, with these mount options of `docker run`."""
     # With SELinux, a folder may be open to only one container.
     options = [*CONFINEMENT, "--security-opt=label=disable", *mounts]
     program = ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.copy_agent"]
@@ -33,7 +33,7 @@ def read_only(source: Source, name: str) -> str:
 
 
 def existing_sources(engine: Engine, sources: Collection[Source]) -> list[Source]:
-    """Leave out the volumes and folders that the engine would create for a mount."""
+    """Return the sources without the missing ones that the engine would create for a mount."""
     volumes = list_volumes(engine)
     info = engine.info()
 
@@ -48,7 +48,10 @@ def existing_sources(engine: Engine, sources: Collection[Source]) -> list[Source
 def open_sources(
     sources: Collection[Source], *, seed: str, image: str, labels: Mapping[str, str]
 ) -> tuple[AgentProcess, dict[Source, str]]:
-    """Return an agent, and its name for each source that exists. Raises EngineError."""
+    """Start an agent that mounts the sources, and return it with its name for each one.
+
+    Sources that do not exist are left out. Raises EngineError.
+    """
     names = {source: str(number) for number, source in enumerate(sources)}
     while True:
         mounts = [read_only(source, name) for source, name in names.items()]
@@ -64,7 +67,10 @@ def open_sources(
 
 
 def _missing_in(error: EngineError, sources: Collection[Source]) -> Source:
-    """Only the engine knows which paths its host has."""
+    """Return the source that an error of the engine calls missing, or raise the error.
+
+    Only the engine knows which paths its host has.
+    """
     path = str(error).partition(_MISSING)[2]
     spellings = (path, path.removesuffix("."))
     folders = [source for source in sources if not source.is_volume]

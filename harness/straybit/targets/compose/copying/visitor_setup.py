@@ -14,7 +14,7 @@ from straybit.targets.compose.description.links import Model, owner_of, publishe
 from straybit_faults.gate.protocol import Forward, StoreFile
 
 MAX_BYTES = 20 * 10**6
-"""How much the files may have together."""
+"""How many bytes the visitor's files may have together."""
 
 _PATH = re.compile(r"[\w./-]+")
 _INTERPRETERS = {".py": b"#!/usr/bin/env python3\n", ".sh": b"#!/bin/bash\n"}
@@ -75,7 +75,7 @@ def _read(file: Path, *, fits: bool) -> bytes:
 
 
 def _size_of(path: Path) -> int | None:
-    """Return None unless it is a regular file."""
+    """Return the size of a regular file, or None for any other path."""
     with suppress(OSError):
         if path.is_file():
             return path.stat().st_size

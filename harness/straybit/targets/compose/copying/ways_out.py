@@ -20,11 +20,14 @@ _CAPABILITIES = {
     *("SYS_CHROOT", "SYS_NICE", "SYS_PACCT", "SYS_PTRACE", "SYS_RESOURCE", "SYS_TTY_CONFIG"),
     "WAKE_ALARM",
 }
-"""With these, a container cannot change the files, the kernel or the clock of its host."""
+"""The capabilities with which a container cannot change its host's files, kernel or clock."""
 
 
 def find_ways_out(service: Model) -> Iterator[str]:
-    """Yield each such setting as a clause, such as "it has `devices`". This ignores paths."""
+    """Yield a clause for each setting that leads out of a copy, such as "it has `devices`".
+
+    This ignores paths.
+    """
     if is_manager(service):
         yield "it changes containers through the engine's socket"
     if is_socket_proxy(service):
@@ -55,7 +58,10 @@ def _judge_value(setting: keys.Setting) -> Iterator[str]:
 
 
 def _is_other_than_gpu(device: str) -> bool:
-    """A name of the Container Device Interface, `VENDOR/CLASS=NAME`, can stand for any device."""
+    """Return whether an entry of `device_ids` may name a device that is no GPU.
+
+    A name of the Container Device Interface, `VENDOR/CLASS=NAME`, can stand for any device.
+    """
     kind, has_name, _ = device.partition("=")
     return bool(has_name) and not kind.endswith("/gpu")
 
@@ -72,7 +78,7 @@ def has_driver(kind: str, content: Model) -> bool:
 
 
 def find_users_of_drivers(model: Model) -> Iterator[tuple[str, str]]:
-    """Yield each service that has such a config or secret, with a clause."""
+    """Yield each service that uses a config or a secret with a driver, with a clause on it."""
     for name, service in model["services"].items():
         for container, kind in product(with_hooks(service), keys.CONTENTS):
             for grant in container.get(kind) or ():
@@ -92,7 +98,7 @@ def lenders_of(service: Model) -> list[str]:
 
 
 def with_borrowers(reasons: Mapping[str, str], services: Model) -> dict[str, str]:
-    """Add the services that cannot exist without those that are left out for these reasons."""
+    """Return the reasons to leave services out, also for those that need their containers."""
     left_out = dict(reasons)
     names = list(left_out)
     for lender in names:

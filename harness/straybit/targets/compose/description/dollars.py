@@ -29,7 +29,7 @@ from straybit.targets.compose.description.source import Source
 
 VARIABLES = ("ID", "KEY", "VALUE", "PREPARED", "WRITTEN")
 _NEEDED = {"write": {"ID"}, "put": {"KEY", "VALUE"}, "get": {"KEY"}, "delete": {"KEY"}}
-"""The variables that straybit fills in, by the key of the command."""
+"""The variables that each command must use, by the key of the command."""
 
 _VARIABLE = rf"\{{?({'|'.join(VARIABLES)})\b"
 # `$$` comes first, so that dollar signs pair up from the left, as in compose.
@@ -55,7 +55,9 @@ LookUp = Callable[[Collection[str]], Variables]
 
 @dataclass(frozen=True)
 class SingleDollar:
-    """The command `key` of a service or group, whose `variables` have a single dollar sign.
+    """A mistake in a command: `variables` that have one dollar sign where they need two.
+
+    `key` names the command, and `owner` its service or group.
 
     `owner` is empty for a command that stands alone, such as the `traffic` of this machine.
     """
@@ -94,7 +96,7 @@ def _name_command(key: str, owner: str) -> str:
 
 
 def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> list[SingleDollar]:
-    """Return the mistakes in a model whose variables compose has not replaced.
+    """Find the variables with a single dollar sign in a model that is not interpolated.
 
     The variables `with_values` are the user's own, unless the command lacks one of straybit's.
     """

@@ -35,7 +35,9 @@ class DescriptionFile:
     source: Model = field(repr=False, compare=False)
 
     def add_to(self, model: Model, options: Sequence[str]) -> Model:
-        """Return a model with the keys of both files. Raises TargetError and EngineError.
+        """Return a compose model with this file's description added to its own.
+
+        Raises TargetError and EngineError.
 
         `options` tell compose where to find the values of variables.
         """

@@ -21,7 +21,7 @@ from straybit.targets.compose.evidence.own_data_advice import explain_places, su
 from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes
 
 _FindFacts = Callable[[Sequence[str]], BackupFacts | None]
-"""Returns those of the software on some nodes."""
+"""A function that returns the backup facts of the software on some nodes."""
 
 
 def explain_restore(
@@ -30,7 +30,7 @@ def explain_restore(
     find_facts: _FindFacts,
     suggest_volumes: SuggestVolumes,
 ) -> Iterator[Advice]:
-    """Yield the causes of these risks, and their remedies."""
+    """Yield the causes of the risks that a restore has shown, and their remedies."""
     if not set(risks) - {Risk.LATE_RECOVERY}:
         return
     restores = find_restores(history)
@@ -53,7 +53,10 @@ def _lacks_log(check: OwnDataCheck) -> bool:
 
 
 def _doubt_logs(checks: Iterable[OwnDataCheck]) -> Iterator[str]:
-    """After a later checkpoint, a plain copy cannot be told from a good backup."""
+    """Yield a doubt for each restored SQLite file that may lack the commits in its log.
+
+    After a later checkpoint, a plain copy cannot be told from a good backup.
+    """
     for check in checks:
         if check.missing_log and not check.missing_log.is_plain_copy:
             yield backups.doubt_sqlite_log(check.missing_log.path)
@@ -160,7 +163,10 @@ def _guess_in_application(checks: Sequence[OwnDataCheck], store: str) -> Iterato
 
 
 def _diagnose_age(restore: Restore, facts: BackupFacts | None) -> Cause:
-    """A lag varies a little, and was measured just before the backup."""
+    """Return why a backup is too old: a lagging replica, or an earlier file.
+
+    Half the age is enough lag, since a lag varies, and was measured just before the backup.
+    """
     store, age_s = restore.log.layout.name, restore.age_s
     for node, lag_s in restore.backup.lags_s.items():
         if lag_s >= age_s / 2:

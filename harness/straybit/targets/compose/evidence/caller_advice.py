@@ -16,7 +16,10 @@ from straybit.chaos.history.visitor import APPLICATION
 
 
 def explain_caller(history: TrialHistory, caller: str) -> Cause | None:
-    """Return the cause that takes the place of the store's usual ones, if the store is back."""
+    """Return why a caller has failed although its store is back, or None if that isn't back.
+
+    This cause takes the place of the store's usual ones.
+    """
     if not has_store_returned(history):
         return None
     service = service_of(caller)
@@ -57,7 +60,7 @@ def _was_unsubscribed(history: TrialHistory, caller: str) -> bool:
 
 
 def _was_starting(history: TrialHistory, caller: str) -> bool:
-    """Return whether a fault has restarted it, and it has then only run without being up."""
+    """Return whether a fault has restarted a caller, which has then run but not come up."""
     outages = (period for period in history.periods if period.is_outage)
     was_restarted = any(caller in map(short_name, period.services) for period in outages)
     has_exited = any(exit.service == caller for exit in history.exits)

@@ -45,7 +45,7 @@ class StoreCase:
     name: str = ""
 
     def explain(self, risks: Sequence[Risk]) -> list[Advice]:
-        """Return the causes that are shown, and for the other risks those that are possible."""
+        """Return the causes of some risks: those that are shown, or else the possible ones."""
         if self.has_refused_rot and self._is_alone and set(risks) <= set(_OF_AN_EXIT):
             return [stores.only_copy_damaged(self.services, self.store.name)]
         assessments = [assess(one, self.survey) for one in self.store.weaknesses if self._fits(one)]
@@ -150,7 +150,10 @@ class StoreCase:
 def _select(
     assessments: Iterable[Assessment], presence: Presence, risks: Collection[Risk]
 ) -> list[Assessment]:
-    """A risk that an earlier weakness brings along needs no cause of its own."""
+    """Return the assessments with this presence that explain any of the risks.
+
+    A risk that an earlier weakness brings along needs no cause of its own.
+    """
     selected: list[Assessment] = []
     for one in assessments:
         is_explained = any(one.weakness.risk in earlier.weakness.also for earlier in selected)

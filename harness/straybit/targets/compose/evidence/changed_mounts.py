@@ -1,4 +1,4 @@
-"""Blame a mount that the next `up` changes for the data that it had. This module does no I/O."""
+"""Blame the loss of data on a mount that the next `up` changes. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _OF_MISSING_VOLUMES = (CauseKind.DATA_IN_NO_VOLUME, CauseKind.DATA_LEFT_BEHIND)
 def blame_changed_mounts(
     advice: Iterable[Advice], history: TrialHistory, next_up: NextUp
 ) -> list[Advice]:
-    """Return the advice after an update, in which no volume is advised where the files have one."""
+    """Return the advice after an update, with each changed mount that lost data as a cause.
+
+    Advice to add a volume is dropped where the files already had one.
+    """
     parts = list(advice)
     losses = list(_list_losses(history, parts))
     causes = []

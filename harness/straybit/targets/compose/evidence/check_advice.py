@@ -15,7 +15,7 @@ DISK_CHECK = "disk-checksum"
 MESSAGE_CHECK = "message-checksum"
 MAX_LINES_SHOWN = 8
 MAX_LINES_SUGGESTED = 3
-"""The limit if the test has not asked for a detection."""
+"""How many log lines are quoted if the test has not asked for a detection."""
 MAX_LINE_LENGTH = 300
 MAX_WHOLE_LENGTH = 40
 
@@ -24,7 +24,9 @@ _JSON_ESCAPE = re.compile(r'\\+(?:["nrt]|u[0-9a-f]{4})')
 _LETTERS = r"(?:(?i:crc\d+c?|md5|sha\d+)|[A-Za-z]+)"
 _WORD = rf"{_LETTERS}(?:[:_-]+{_LETTERS})*"
 _PHRASE = re.compile(rf"\b{_WORD}(?: {_WORD})+\b(?!=)")
-"""Words without numbers, which are the same in each run. They need no escapes in a pattern.
+"""Matches a phrase of words without numbers, which is the same in each run.
+
+They need no escapes in a pattern.
 
 A colon ends a phrase, because the same error may be reported from several places.
 """
@@ -51,7 +53,10 @@ def suggest_pattern(
     *,
     max_lines: int = MAX_LINES_SUGGESTED,
 ) -> list[str]:
-    """Return the lines of `describe_new_lines`, or none if nothing is new."""
+    """Return lines that quote a node's new log lines and suggest a pattern for `checks`.
+
+    Return none if nothing is new.
+    """
     known = set(map(_candidates_in, before)) if after else set()
     new_lines = []
     for line in filter(str.strip, after):

@@ -12,7 +12,9 @@ from straybit.targets.compose.network.node_names import container_of
 
 
 class HindranceSearch:
-    """Methods raise BackendError.
+    """Finds what may have kept a container down: blocked calls, or a slow start.
+
+    Methods raise BackendError.
 
     A service that worked before the trial did not need the hosts that it had called in vain by
     then, such as those for telemetry. Its old container has started without any, too.
@@ -32,7 +34,7 @@ class HindranceSearch:
         return copy.blocked_hosts() if copy else {}
 
     def find(self, node: str, since: float) -> Iterator[Hindrance]:
-        """Yield those of a node, for faults that began at `since`."""
+        """Yield what may have held up a node, for faults that began at `since`."""
         services, name = self._services, container_of(node)
         if name not in services.names:
             return
@@ -56,7 +58,7 @@ class HindranceSearch:
             yield Hindrance(node, HindranceKind.OLD_BLOCKED_CALL, caller, hosts)
 
     def _failed_services(self) -> Iterator[str]:
-        """Yield those with a container that has failed, including jobs."""
+        """Yield each service with a container that has failed, including jobs."""
         application = self._services.application
         for name, summary in application.by_name().items():
             details = application.inspect(summary.id)

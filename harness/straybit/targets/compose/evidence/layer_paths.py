@@ -9,10 +9,10 @@ from pathlib import PurePosixPath
 from straybit.targets.compose.containers.layer import Layer
 
 MAX_SEPARATE = 4
-"""If a folder has more new entries than this, it is saved as a whole."""
+"""How many new entries of a folder are saved one by one. With more, it is saved as a whole."""
 
 _DISPOSABLE_FOLDERS = ("/dev", "/run", "/var/run", "/var/cache")
-"""The file system standard allows these to be emptied."""
+"""The folders that the file system standard allows to be emptied."""
 _DISPOSABLE_NAMES = ("__pycache__", "hsperfdata_", "docker-init", ".s.PGSQL.")
 """How the names of Python's cache, the JVM's counters, `init: true` and a socket begin."""
 _DISPOSABLE_ENDINGS = (".pid", ".sock")
@@ -21,7 +21,9 @@ _DISPOSABLE_ENDINGS = (".pid", ".sock")
 def choose_paths(
     layer: Layer, *, mounts: Collection[str], code_folder: str, is_folder: Callable[[str], bool]
 ) -> list[str]:
-    """Return folders where that is safe, since more files may appear in them before they are saved.
+    """Choose the paths to save of a container's layer, as whole folders where that is safe.
+
+    More files may appear in a folder before it is saved.
 
     An archive of a folder also has what is mounted below it, and the files of the image.
     Putting those back would overwrite a volume, or the code of a new image.

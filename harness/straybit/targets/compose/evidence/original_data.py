@@ -18,7 +18,7 @@ from straybit.stores.weaknesses import is_met
 from straybit.targets.compose.disks.volumes import point_around
 
 _TEMPORARY_ENDINGS = ("-wal", "-shm", "-journal", ".lock")
-"""Those of the files that a server removes when it stops."""
+"""The endings of the files that a server removes when it stops."""
 
 
 class ServiceFolder(NamedTuple):
@@ -30,21 +30,24 @@ class ServiceFolder(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class OriginalContainer:
-    """`name` is the engine's. `written` has the paths with all that is outside its `mounts`."""
+    """One of the user's own containers, and where it keeps its data.
+
+    `name` is the engine's. `written` has the paths with all that is outside its `mounts`.
+    """
 
     service: str
     name: str
     image: str = ""
     host_name: str = ""
     keeps_host_name: bool = True
-    """Whether a new container would get the same."""
+    """Whether a new container would get the same host name."""
     store: KnownStore | None = None
     written: Sequence[str] = ()
     mounts: Collection[str] = ()
     anonymous: Mapping[str, str] = field(default_factory=dict)
     """The name of the anonymous volume at each of some mount points."""
     in_memory: Collection[str] = ()
-    """The mount points of each tmpfs, if it runs."""
+    """The mount point of each tmpfs, if the container runs."""
     is_running: bool = True
     refuses_copy: bool = False
     lenders: tuple[str, ...] = ()
@@ -55,7 +58,7 @@ class OriginalContainer:
         return bool(self.store and self.store.names_data_after_host and not self.keeps_host_name)
 
     def record(self, *, is_in_memory: bool) -> UserContainer:
-        """Return what the steps need to know about it."""
+        """Return what the steps that save the data need to know about this container."""
         return UserContainer(
             service=self.service,
             name=self.name,
@@ -68,7 +71,10 @@ class OriginalContainer:
         )
 
     def list_unsaved(self, folders: Iterable[str]) -> Iterator[UnsavedPath]:
-        """Yield what it has written. Each of the `folders` counts as a whole, even in a tmpfs."""
+        """Yield the paths that the container has written and a new one would lose.
+
+        Each of the `folders` counts as a whole, even in a tmpfs.
+        """
         paths = list(self.written)
         for folder in folders:
             point = point_around(folder, self.mounts)
@@ -97,11 +103,11 @@ def _is_in(path: str, folder: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class OriginalData:
-    """The `containers` of the user, of which there may be none."""
+    """The user's own containers and where they keep data. There may be no `containers`."""
 
     containers: Sequence[OriginalContainer] = ()
     volume_names: Collection[str] = ()
-    """The names in the compose file, and those that the project's other volumes had there."""
+    """The names of the volumes in the compose file, and of the project's other volumes."""
     with_profile: tuple[str, ...] = ()
     compose_options: tuple[str, ...] = ()
     pending: tuple[PendingUpdate, ...] | None = None

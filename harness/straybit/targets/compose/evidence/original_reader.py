@@ -34,11 +34,11 @@ from straybit.targets.compose.evidence.layer_paths import choose_paths
 from straybit.targets.compose.evidence.original_data import OriginalContainer, OriginalData
 
 _ENGINE_MOUNTS = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
-"""Every container has these, although the engine does not list them."""
+"""The mounts that every container has, although the engine does not list them."""
 
 
 def read_original(application: ContainerGroup) -> OriginalData:
-    """Describe an application, or the one of which it is a copy."""
+    """Return where the user's containers keep their data. For a copy, read its original."""
     if not isinstance(application, Application):  # `up` does not replace these
         return OriginalData()
     pending = None
@@ -137,7 +137,10 @@ def _find_lenders(
 
 
 def _list_configs(settings: Model) -> Iterator[str]:
-    """Compose writes some into each new container. The old ones must not replace those."""
+    """Yield the paths of a service's `configs` and `secrets`.
+
+    Compose writes some into each new container, and the old ones must not replace those.
+    """
     for kind, folder in (("configs", "/"), ("secrets", "/run/secrets")):
         for reference in settings.get(kind) or ():
             yield str(PurePosixPath(folder, reference.get("target") or reference["source"]))
@@ -153,7 +156,10 @@ def _find_late_folder(store: KnownStore | None, details: ContainerDetails) -> st
 
 
 def _list_volumes(application: Application) -> list[str]:
-    """A volume that the compose file no longer has may still hold other data."""
+    """Return the names of the project's volumes in the engine, without its prefix.
+
+    A volume that the compose file no longer has may still hold other data.
+    """
     reply = application.engine.ask(lambda api: api.volumes(), "volumes cannot be listed")
     names = (volume["Name"] for volume in reply["Volumes"] or ())
     prefix = f"{application.project}_"
@@ -163,7 +169,7 @@ def _list_volumes(application: Application) -> list[str]:
 def _list_options(
     application: Application, containers: Collection[ContainerDetails]
 ) -> Iterator[str]:
-    """Yield the options with which these were created, unless they are compose's defaults."""
+    """Yield the compose options with which these containers were created, except defaults."""
     if not containers:
         return
     all_labels = (one.config.labels for one in containers)
@@ -181,7 +187,10 @@ def _list_options(
 
 
 def _list_default_files() -> list[Path]:
-    """COMPOSE_FILE does not count, since it names the copy during a test."""
+    """Return the compose files that compose would find in the current folder.
+
+    COMPOSE_FILE does not count, since it names the copy during a test.
+    """
     candidates = (Path(name).resolve() for name in DEFAULT_NAMES)
     if (main := next(filter(Path.is_file, candidates), None)) is None:
         return []

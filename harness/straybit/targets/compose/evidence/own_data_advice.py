@@ -27,7 +27,7 @@ _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 
 
 class OwnDataAdvice:
-    """About those of some `risks` that the user's data in one store has shown."""
+    """Explains those of some `risks` that the user's own data in one store has shown."""
 
     def __init__(
         self, findings: TrialFindings, survey: StoreSurvey | None, risks: Sequence[Risk]
@@ -61,7 +61,7 @@ class OwnDataAdvice:
         return bool(harms) and all(map(self._flaw_behind, harms)) and not is_elsewhere
 
     def find_causes(self, store: KnownStore, services: Sequence[str]) -> Iterator[Cause]:
-        """Yield a cause for each such flaw in the store that these services run."""
+        """Yield a cause for each flaw of a dataset that explains harm in a store."""
         by_flaw = defaultdict(list)
         for harm in filter(self._flaw_behind, self._harms):
             by_flaw[self._flaw_behind(harm)].append(harm.dataset)
@@ -103,7 +103,10 @@ def _explain_abandoned(check: OwnDataCheck) -> Iterator[Cause]:
 
 
 def _suggest_acceptance(history: TrialHistory) -> Iterator[str]:
-    """The line also has the names of the gaps, so that one edit is enough."""
+    """Yield the line of the description that accepts what an update has changed.
+
+    The line also has the names of the gaps, so that one edit is enough.
+    """
     checks = history.own_data
     names = [name for check in checks if check.update for name in check.update.accepted]
     harms = (harm for check in checks for harm in judge_own_data(check, history))
@@ -162,7 +165,7 @@ def explain_places(
 
 
 def _path_of(dataset: Dataset) -> str:
-    """Return that of a folder, or of the file with a table of SQLite."""
+    """Return the path of a dataset: that of its folder, or of its SQLite file for a table."""
     return dataset.name.rpartition(":")[0] if dataset.kind == "table" else dataset.name
 
 

@@ -21,7 +21,10 @@ def lines_since(services: ComposeServices, name: str, since: float) -> list[str]
 
 
 def quote_logs(services: ComposeServices, names: Iterable[str], since: float) -> Iterator[str]:
-    """Yield the last different lines of the first few containers. Raises BackendError."""
+    """Yield the end of what the first few containers have logged since a fault.
+
+    Repeated lines are left out. Raises BackendError.
+    """
     for name in list(names)[:MAX_QUOTED_SERVICES]:
         lines = without_repetitions(lines_since(services, name, since))
         if quoted := quote_end(f"Since the fault, {name} has logged:", "\n".join(lines)):
@@ -53,7 +56,10 @@ def quote_repeated_error(
 
 
 def without_repetitions(lines: Iterable[str]) -> list[str]:
-    """Keep the last of those that differ only in numbers, as after each probe or each start."""
+    """Return the lines, with only the last of those that differ only in their numbers.
+
+    Such lines come after each probe or each start.
+    """
     last: dict[str, str] = {}
     for line in lines:
         pattern = re.sub(r"\d+", "", line)

@@ -192,7 +192,10 @@ def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | No
 
 
 def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Cause]:
-    """What a fault has seen of the set-up is better evidence than a store's usual weakness."""
+    """Return the causes that the faults have diagnosed, except in `excluded` services.
+
+    What a fault has seen of the set-up is better evidence than a store's usual weakness.
+    """
     diagnoses = []
     for period in history.periods:
         if (diagnosis := period.diagnosis) is None or diagnosis in diagnoses:
@@ -203,7 +206,10 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[C
 
 
 def _risks_by_store(findings: TrialFindings, risks: Sequence[Risk]) -> dict[str, list[Risk]]:
-    """The name is empty for the only store, and for harm that no store of a workload has shown."""
+    """Group some risks by the name of the store that has shown them.
+
+    The name is empty for the only store, and for harm that no store of a workload has shown.
+    """
     by_store = defaultdict(list)
     for risk in risks:
         for name in stores_behind(findings, [risk]) or [""]:

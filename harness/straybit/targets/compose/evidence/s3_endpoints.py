@@ -23,7 +23,7 @@ def no_endpoints() -> S3Endpoints:
 
 
 def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
-    """Yield the endpoint of each such service. Raises TargetError and BackendError."""
+    """Yield the endpoint of each service in `s3`. Raises TargetError and BackendError."""
     if services.description.s3 and not isinstance(services.proxies, Attachment):
         raise TargetError(
             f"`s3` in {KEY} needs proxies that are attached to the containers, "
@@ -34,7 +34,7 @@ def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
 
 
 def endpoint_of(services: ComposeServices, service: str, settings: S3Settings) -> S3Endpoint:
-    """Return the endpoint of one service. Raises TargetError and BackendError."""
+    """Return the S3 endpoint of one service. Raises TargetError and BackendError."""
     ports = published_ports(services.application.model["services"][service])
     port = _choose_port(
         service, settings, list(dict.fromkeys(ports or _exposed(services, service)))

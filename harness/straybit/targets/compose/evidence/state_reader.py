@@ -19,7 +19,10 @@ from straybit.targets.compose.containers.services import ComposeServices
 
 @dataclass(frozen=True, kw_only=True)
 class ExpectedLines:
-    """What the traffic so far allows. A line that no baseline run printed is always wrong."""
+    """How strictly the lines of `state` must match the baseline, given the traffic so far.
+
+    A line that no baseline run printed is always wrong.
+    """
 
     all_in_time: bool
     """Whether a missing line has to come back."""
@@ -47,13 +50,13 @@ class StateReader:
         self._read_at = -math.inf
 
     def read(self, expected: ExpectedLines) -> State:
-        """Run the commands, and keep the result in `latest`."""
+        """Run the `state` commands, and keep their differences from the baseline in `latest`."""
         self.latest = self.sample(expected)
         self._read_at = time.monotonic()
         return self.latest
 
     def sample(self, expected: ExpectedLines) -> State:
-        """Run the commands. Thread-safe."""
+        """Run the `state` commands, and return their differences from the baseline. Thread-safe."""
         names = list(self._services.baseline_states)
         reads = [partial(self._differences, name, expected) for name in names]
         results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)

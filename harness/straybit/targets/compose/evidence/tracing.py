@@ -22,7 +22,7 @@ MAX_BYTES = 64 * 2**20
 
 
 class LinkTracer:
-    """See `Tracer`. Methods raise ProxyError."""
+    """Records the messages on all links between nodes. Methods raise ProxyError."""
 
     def __init__(self, links: ComposeLinks) -> None:
         self._links = links
@@ -31,7 +31,7 @@ class LinkTracer:
         self._size = 0
 
     def start(self) -> None:
-        """See Tracer. The first call makes all nodes connect again."""
+        """Start recording all links. The first call makes all nodes connect again."""
         links = self._links
         if ALL_LINKS in links.observed:
             return
@@ -55,7 +55,7 @@ class LinkTracer:
         return sorted(recent, key=lambda message: message.at)
 
     def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterator[SentOn]:
-        """See Tracer."""
+        """Yield the proof for each flip whose wrong value its receiver has sent on."""
         messages = self.messages()
         return filter(None, (trace(receipt, messages) for receipt in receipts))
 

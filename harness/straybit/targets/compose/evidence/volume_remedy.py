@@ -23,7 +23,7 @@ from straybit.targets.compose.evidence.original_data import (
 _NO_CONTAINERS = OriginalData()
 
 SuggestVolumes = Callable[[Sequence[ServiceFolder]], Remedy]
-"""`suggest_volumes` for one application."""
+"""A function that returns the remedy which gives some folders of one application a volume."""
 
 
 def suggest_volumes(
@@ -55,7 +55,10 @@ def _keep_host_name(service: str, original: OriginalData) -> HostName:
 
 
 def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[NamedVolume]:
-    """A name has the whole path, so that the remedies of two failures do not share it."""
+    """Return a named volume for each folder.
+
+    A name has the whole path, so that the remedies of two failures do not share it.
+    """
     volumes: dict[tuple[str, str], NamedVolume] = {}
     for service, folder in folders:
         point, existing, is_tmpfs = folder, "", False

@@ -1,4 +1,4 @@
-"""What the answers of one run of the `traffic` amount to. This module does no I/O."""
+"""Turn the answers of one run of the `traffic` into problems. This module does no I/O."""
 
 from __future__ import annotations
 

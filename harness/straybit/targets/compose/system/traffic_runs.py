@@ -32,7 +32,7 @@ from straybit.targets.compose.system.traffic_answers import (
 )
 
 RECENT_STATE_S = 0.02
-"""A state that is younger than this is not read again before the traffic runs."""
+"""How recent a reading of the state must be to be used again before the traffic runs."""
 
 Send = Callable[[], Iterable[Answer]]
 """Runs the traffic once."""
@@ -43,7 +43,7 @@ class _TrafficStatus:
     """The results of the latest traffic runs."""
 
     is_settled: bool = True
-    """False if requests from a failed run, or sent during a fault, may still be in flight."""
+    """Whether no request of a failed run, or from during a fault, can still be in flight."""
     is_exact: bool = False
     """Whether the state comes from exactly one run that passed."""
     is_complete: bool = True
@@ -131,7 +131,7 @@ class TrafficRuns:
         return answers
 
     def try_once(self) -> Sequence[Problem]:
-        """Call `try_again`, unless a run has passed since the last fault."""
+        """Run the traffic and return its failure, unless a run has passed since the last fault."""
         return [] if self._status.has_recovered else self.try_again()
 
     def try_again(self) -> Sequence[Problem]:
@@ -172,7 +172,7 @@ class TrafficRuns:
         return {service: {} for service in self._services.baseline_states}
 
     def read_state(self) -> State:
-        """Return the lines that differ from those of baseline runs."""
+        """Return the lines of `state` that differ from those of baseline runs."""
         status = self._status
         # After a reset, a node that rejects a message may get its line from a later one.
         may_lag = self._is_cluster and bool(self._services.description.reset)
@@ -203,7 +203,7 @@ class TrafficRuns:
         return any(self._recent_state().values())
 
     def is_as_learned(self) -> bool:
-        """Return whether nothing is wrong, after giving missing lines some time to arrive."""
+        """Return whether the state is as in the baseline, after a wait for missing lines."""
         self.forget()
         LIVE.wait_until(lambda: not self.lacks_lines(), QUIET_S)
         return not self.is_damaged()

@@ -23,7 +23,7 @@ from straybit.targets.compose.network.traffic import without_port
 from straybit.targets.compose.system.host import ComposeHost
 
 REACTION_S = 2.0
-"""For this long after a changed message, any new line may be its rejection."""
+"""How long after a changed message any new log line may be its rejection."""
 _PLACEHOLDER = "PATTERN"
 
 
@@ -53,7 +53,10 @@ def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
 
 
 def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: bool) -> list[str]:
-    """Other faults cause new lines too, so one that names no damage counts only if `is_calm`."""
+    """Return advice on a pattern for the lines that a node logged after changed messages.
+
+    Other faults cause new lines too, so one that names no damage counts only if `is_calm`.
+    """
     before, after = host.logs.split(node, since=min(times))
     lines = []
     for at, line in after:
@@ -64,7 +67,10 @@ def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: 
 
 
 def _for_file(host: ComposeHost, receipt: RotReceipt) -> list[str]:
-    """A node that restarts complains about many things, so a line must name damage or the file."""
+    """Return advice on a pattern for the lines that a node logged after bit rot.
+
+    A node that restarts complains about many things, so a line must name damage or the file.
+    """
     before, after = host.logs.split(receipt.node, since=receipt.at)
     file_name = re.compile(rf"\b{re.escape(PurePosixPath(receipt.path).name)}\b")
     lines = []
@@ -84,6 +90,6 @@ def _suggest(
 
 
 def _free_name(name: str, checks: Mapping[str, str]) -> str:
-    """Return a name that replaces none of the user's patterns."""
+    """Return a name for a new check that replaces none of the user's patterns."""
     names = itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
     return next(free for free in names if checks.get(free, _PLACEHOLDER) == _PLACEHOLDER)

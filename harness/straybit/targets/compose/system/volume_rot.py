@@ -38,11 +38,14 @@ from straybit_faults.flip import FlipIdError
 MAX_TRIED_NEEDLES = 3
 """How many pieces of data are looked for on other nodes. Each search reads all their files."""
 MIN_TRACED_BYTES = 5
-"""Fewer damaged bytes than this could appear on another disk by chance."""
+"""The fewest damaged bytes that are searched for on other disks. Fewer could match by chance."""
 
 
 class VolumeRot(FileDamage):
-    """One `BitRot`. Raises FlipIdError, before any change, if the cluster must not have it.
+    """The damage of one `BitRot` to a file in a container's volumes.
+
+    The constructor raises FlipIdError, before any change, if the cluster must not have it. Raises
+    FlipIdError, before any change, if the cluster must not have it.
 
     The clients of `routes` must not verify what they download: the server is on trial.
     """
@@ -219,7 +222,10 @@ class VolumeRot(FileDamage):
         return unique.layout.is_queue and len(nodes) > 1 and self._host.node_of(self.node) in nodes
 
     def _why_unchecked(self, readers: set[str], written: Sequence[UniqueValues]) -> str:
-        """Return why these nodes would not show the damage. A gateway reads from all nodes."""
+        """Return why the `readers` would not show the damage, or an empty string.
+
+        A gateway reads from all nodes.
+        """
         names = {self.node, self._host.node_of(self.node)}
         has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())
         if has_gateway or readers & names:
@@ -244,7 +250,7 @@ class VolumeRot(FileDamage):
 
     @override
     def read(self) -> list[RotRead]:
-        """See FileDamage. It leaves out the nodes that were stopped on purpose."""
+        """Read the damaged data through each node that was not stopped on purpose."""
         skipped = set(filter(self._services.is_down_on_purpose, self._services.names))
         reads = []
         for reader in self._readers:
@@ -280,7 +286,10 @@ class VolumeRot(FileDamage):
 
     @override
     def read_without_node(self) -> list[RotRead]:
-        """See FileDamage. A gateway has no data of its own that it could lack."""
+        """Read the damaged data through the other nodes, while the damaged one is stopped.
+
+        Of a gateway, only wrong reads count, since it has no data of its own that it could lack.
+        """
         with self._stopped():
             reads = self.read()
         return [

@@ -1,4 +1,4 @@
-"""All that goes through the application of one copy, from one trial to the next."""
+"""The writes that go through the application of one copy, from one trial to the next."""
 
 from __future__ import annotations
 
@@ -49,7 +49,10 @@ NO_WRITES = "What your application acknowledges: add `write` and `read` to the d
 
 
 class ApplicationWrites:
-    """Knows the `Way` of each store that stands for the application."""
+    """Learns where the application's writes go, and explains where a trial has lost them.
+
+    It keeps the `Way` of each store that stands for the application.
+    """
 
     def __init__(self, services: ComposeServices, tracker: IdTracker, edits: AdvisedEdits) -> None:
         self._services = services
@@ -95,7 +98,10 @@ class ApplicationWrites:
     def _find_files(
         self, survey: ApplicationSurvey, before: Mapping[str, Census]
     ) -> Iterator[KeptFile]:
-        """One more write shows how each of the changed files is written."""
+        """Yield the files and folders in which the application keeps the survey's writes.
+
+        One more write shows how each of the changed files is written.
+        """
         tracker, keys = self._tracker, survey.keys
         after = {name: one for name, one in tracker.take_censuses().items() if name in before}
         for name, census in after.items():
@@ -138,7 +144,10 @@ class ApplicationWrites:
     # -- in a trial --------------------------------------------------------------------------------
 
     def begin_trial(self) -> None:
-        """Raises BackendError and ProxyError."""
+        """Start recording where writes go in a new trial, and measure the files that keep them.
+
+        Raises BackendError and ProxyError.
+        """
         self.losses = {}
         self._began = LIVE.now()
         if self._ways:
@@ -154,7 +163,10 @@ class ApplicationWrites:
         return any(one.container == container and one.covers(path) for one in self._files)
 
     def _find_held(self, way: Way, keys: Collection[str]) -> dict[str, str]:
-        """An id waits if it is in a place where finished ones do not stay."""
+        """Return a line for each key that is still waiting, such as in a queue.
+
+        An id waits if it is in a place where finished ones do not stay.
+        """
         held = {}
         with suppress(BackendError):
             holders = self._tracker.find_holders(way.files)

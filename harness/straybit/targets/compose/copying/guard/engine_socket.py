@@ -27,7 +27,7 @@ CHUNK_BYTES = 256 * 1024
 POLL_INTERVAL_S = 0.1
 
 _ONLY_EMPTIED = b"/_data: device or resource busy"
-"""The engine has deleted all files of a volume, but not its folder, which is a private disk."""
+"""The error that the engine has emptied a volume, but not removed its folder: a private disk."""
 _REMOVED = b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n"
 
 ExplainRefusal = Callable[[Request, bytes], str]
@@ -45,7 +45,10 @@ class _Server(socketserver.ThreadingUnixStreamServer):
 
 @contextmanager
 def engine_socket(host: str, explain_refusal: ExplainRefusal) -> Iterator[str]:
-    """Serve during the block, and yield the value for DOCKER_HOST. `host` is the engine's."""
+    """Serve a guarded socket during the block, and yield its value for DOCKER_HOST.
+
+    `host` is the engine's.
+    """
     with folder_for_sockets("guard") as folder:
         path = folder / "docker.sock"
         with _Server(path, host, explain_refusal) as server:
@@ -67,7 +70,7 @@ class _Handler(BaseHTTPRequestHandler):
                 self._answer()
 
     def log_message(self, *_: object) -> None:
-        """Keep the output of a test free of this."""
+        """Log nothing, so that requests do not appear in a test's output."""
 
     def _answer(self) -> None:
         request = Request.parse(self.command, self.path)
@@ -111,7 +114,10 @@ class _Handler(BaseHTTPRequestHandler):
 
 @contextmanager
 def _connect(host: str) -> Iterator[socket.socket]:
-    """The docker client connects to an engine that needs TCP, TLS or SSH."""
+    """Yield a socket that is connected to the engine.
+
+    For an engine that needs TCP, TLS or SSH, the docker client makes the connection.
+    """
     with ExitStack() as stack:
         if host.startswith("unix://"):
             near = stack.enter_context(socket.socket(socket.AF_UNIX))

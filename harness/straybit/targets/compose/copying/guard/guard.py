@@ -1,4 +1,4 @@
-"""The guard of one application."""
+"""The guard that keeps a test on a copy from reaching the user's own application."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _OF_OTHER_ENGINES = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKE
 
 
 class OriginalGuard:
-    """Refuses the user's code what would reach an application. Thread-safe. Call `close`."""
+    """Refuses the user's code any request or connection that would reach the original.
+
+    It is thread-safe. Call `close`.
+    """
 
     def __init__(self, original: Application) -> None:
         self._original = original

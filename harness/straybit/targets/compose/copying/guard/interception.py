@@ -55,7 +55,10 @@ def intercepting(checks: Checks) -> Iterator[None]:
 
 
 def explain_refused_request(request: Request, body: bytes) -> str:
-    """Ask all active guards, since a client may outlive the one for which it was made."""
+    """Return why any active guard refuses a request to the engine, or an empty string.
+
+    All are asked, since a client may outlive the guard for which it was made.
+    """
     reasons = (checks.explain_refused_request(request, body) for checks in _active[:])
     return next(filter(None, reasons), "")
 
@@ -69,7 +72,11 @@ def _install_hooks() -> None:
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
-    """Some libraries, such as psycopg, resolve a name in Python and connect in C."""
+    """Refuse a connection to the original, as an audit hook.
+
+    Lookups are refused, too, since some libraries, such as psycopg, resolve a name in Python and
+    connect in C.
+    """
     if not _active:
         return
     if event in ("socket.connect", "socket.sendto"):
@@ -88,7 +95,10 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def _guard_programs(initialize: Callable[..., None]) -> Callable[..., None]:
-    """A test may give a program an environment that it has made before the guard was active."""
+    """Wrap `Popen.__init__`, so that each program starts under the active guard.
+
+    A test may give a program an environment that it has made before the guard was active.
+    """
 
     @wraps(initialize)
     def guarded(*arguments: Any, **options: Any) -> None:  # noqa: ANN401 - those of Popen
@@ -120,7 +130,10 @@ def _send(
     prepared: requests.PreparedRequest,
     **options: Any,  # noqa: ANN401 - those of requests
 ) -> requests.Response:
-    """A client of the SDK that a module has made on import does not follow DOCKER_HOST."""
+    """Send a request of the Docker SDK, unless an active guard refuses it.
+
+    A client of the SDK that a module has made on import does not follow DOCKER_HOST.
+    """
     if _active and client not in OWN_CLIENTS:
         request = Request.parse(prepared.method or "", prepared.url or "")
         body = prepared.body if request.has_settings and prepared.body else b""

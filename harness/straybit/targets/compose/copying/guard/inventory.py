@@ -14,7 +14,7 @@ _SHARED_NETWORKS = ("bridge", "host", "none")
 
 
 def read_property(original: Application) -> Property:
-    """Return what the compose files and the containers of an application name."""
+    """Return the volumes, networks, paths and images that belong to an application."""
     engine, model = original.engine, original.model
     members = original.members()
     inspect = partial(_inspect, engine)
@@ -46,7 +46,10 @@ def read_property(original: Application) -> Property:
 
 
 def _may_hold_data(path: str) -> bool:
-    """A socket or a device, such as /dev/null, is mounted by many containers."""
+    """Return whether a path may hold data, unlike a socket or a device.
+
+    One of those, such as /dev/null, is mounted by many containers.
+    """
     return os.path.isdir(path) or os.path.isfile(path) or not os.path.exists(path)  # noqa: PTH110, PTH112, PTH113 - these ignore paths that this user may not see
 
 

@@ -121,7 +121,7 @@ def _resolve(host: str) -> set[str]:
 
 
 def _is_of_this_machine(address: str) -> bool:
-    """Only such an address can be bound."""
+    """Return whether an IP address belongs to this machine, by trying to bind it."""
     with suppress(OSError), tcp_socket(address) as probe:
         probe.bind((address, 0))
         return True

@@ -40,12 +40,12 @@ class Request:
 
     @property
     def has_settings(self) -> bool:
-        """Whether its body is JSON that may name something of the original."""
+        """Whether the request's body is JSON that may name something of the original."""
         return bool(_WITH_SETTINGS.fullmatch(self.path))
 
     @property
     def removes_volume_of_copy(self) -> bool:
-        """Whether it removes a named volume of a copy, as `down --volumes` does."""
+        """Whether the request removes a named volume of a copy, as `down --volumes` does."""
         return self.method == "DELETE" and bool(_VOLUME_OF_COPY.fullmatch(self.path))
 
 
@@ -98,7 +98,10 @@ class Property:
             yield from self._judge("containers", request.query.get("container"))
 
     def _judge(self, kind: str, name: str | None) -> Iterator[str]:
-        """The engine resolves the name, since it also accepts the beginning of an id."""
+        """Yield a reason if a container, volume or network belongs to the original.
+
+        The engine resolves the name, since it also accepts the beginning of an id.
+        """
         if not name:
             return
         details = self.inspect(kind, name)
@@ -143,7 +146,10 @@ class Property:
                 yield f"a container could write to {own}, which belongs to your own application"
 
     def _judge_image(self, request: Request, removed: str) -> Iterator[str]:
-        """A pull, a tag and a commit give a name to another image."""
+        """Yield a reason if a request would remove or replace an image of the original.
+
+        A pull, a tag and a commit give a name to another image.
+        """
         name = request.query.get("repo") or request.query.get("fromImage") or ""
         if tag := request.query.get("tag"):
             name += f":{tag}"

@@ -28,7 +28,10 @@ def guarded(function: Callable[P, T], guard: OriginalGuard | None) -> Callable[P
 
 @contextmanager
 def advising(guard: OriginalGuard | None) -> Iterator[None]:
-    """Show the way to the copy if the traffic fails, since the kernel gives it no reason."""
+    """If the block fails, tell the user how a program reaches the copy's ports.
+
+    The kernel gives no reason when it refuses a connection to the original.
+    """
     try:
         yield
     except TargetError:

@@ -41,7 +41,7 @@ def describe_info(info: Json) -> Json:
 
 @dataclass(frozen=True, kw_only=True)
 class Appearance:
-    """The `project`, the `model` and the `image_configs` of an original.
+    """Describes a copy's containers and networks under the names of the original.
 
     `network_keys` has the key in that model for the name of each network of the copy.
     """
@@ -122,7 +122,10 @@ class Appearance:
         return (self.model.get("networks") or {}).get(key) or {}
 
     def _network_name(self, name: str) -> str:
-        """A mode such as `none` stays. Only the engine's default network is not declared."""
+        """Return the original's name for a network of the copy.
+
+        A mode such as `none` stays. Only the engine's default network is not declared.
+        """
         if name not in self.network_keys:
             return name
         return str(self._declared_network(self.network_keys[name]).get("name", "bridge"))
@@ -138,7 +141,10 @@ def _own_labels(settings: Model) -> dict[str, str]:
 
 
 def _published_ports(service: Model) -> Json:
-    """A port that the engine chooses has the number 0. Of a range, the view shows the first."""
+    """Return a service's published ports, in the form of the engine's API.
+
+    A port that the engine chooses has the number 0. Of a range, the view shows the first.
+    """
     ports: Json = {}
     for port in service.get("ports") or ():
         number = str(port.get("published") or 0).partition("-")[0]

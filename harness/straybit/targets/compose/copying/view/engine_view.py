@@ -44,7 +44,9 @@ _CHANGES = (
 
 
 class EngineView:
-    """The view of the compose project `project`, for the services that are its `readers`.
+    """A read-only stand-in for the engine, which shows a copy to its `readers`.
+
+    `project` is the copy's compose project.
 
     Without readers, it starts nothing. The guardian must remove the run that `labels` name.
     """
@@ -72,7 +74,9 @@ class EngineView:
         self._failure = ""
 
     def open(self, networks: Mapping[str, str]) -> dict[str, str]:
-        """Start it before the copy has containers, and return the path of each reader's socket.
+        """Start the view, and return the path of each reader's socket.
+
+        Call this before the copy has containers.
 
         `networks` has the name of each network of the copy, by its key. Raises EngineError.
         """
@@ -123,7 +127,10 @@ class EngineView:
         self._cleanup.callback(_cancel, events)
 
     def _follow(self, events: Iterable[Json], agent: AgentProcess, appearance: Appearance) -> None:
-        """However this ends, the view is out of date from then on."""
+        """Pass each event of the copy's containers on to the view.
+
+        However this ends, the view is out of date from then on.
+        """
         reason = "the engine has stopped reporting events"
         try:
             for event in events:
@@ -188,6 +195,9 @@ def _inspect_network(name: str, api: APIClient) -> Json:
 
 
 def _cancel(events: docker.types.CancellableStream[Json]) -> None:
-    """The SDK cannot end a stream over SSH. The thread then ends at the next event."""
+    """Close a stream of events, if possible.
+
+    The SDK cannot end a stream over SSH. The thread then ends at the next event.
+    """
     with suppress(docker.errors.DockerException, OSError):
         events.close()

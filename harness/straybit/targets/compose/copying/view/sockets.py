@@ -9,11 +9,14 @@ from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.description.links import Model
 
 USUAL_SOCKET = "/var/run/docker.sock"
-"""Also where `use_api_socket` mounts it."""
+"""The usual path of the engine's socket, which is also where `use_api_socket` mounts it."""
 
 _SOCKET_NAME = re.compile(r"(^|/)(docker|podman)(\.raw)?\.sock(\.raw)?$")
 _MANAGERS = re.compile(r"(^|/)(watchtower|autoheal|portainer(-[ce]e)?)([:@]|$)")
-"""Their first change of a container may come hours after their start, when no test sees it."""
+"""Matches the images that exist to change containers, such as Watchtower.
+
+Their first change may come hours after their start, when no test sees it.
+"""
 _SOCKET_PROXIES = re.compile(r"socket-proxy([:@]|$)")
 
 
