@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from straybit.pytest_plugin.speed import ModelSpeed
 
 MAX_ATTEMPTS = 4
-"""Enough to go from full speed to the slowest motion."""
+"""The most attempts that a test gets: enough to go from full speed to the slowest motion."""
 
 _ATTEMPTS: pytest.StashKey[Attempts] = pytest.StashKey()
 
@@ -37,11 +37,11 @@ class Attempts:
     why_again: str = ""
     """Why the current attempt has no verdict, if another one may follow."""
     needs_seal: bool = False
-    """Whether an earlier attempt has shown that it needs a sealed copy."""
+    """Whether an earlier attempt has shown that the test needs a sealed copy."""
     has_company: bool = False
     """Whether other tests may run beside the current attempt."""
     runs_alone: bool = False
-    """Whether their load may have spoiled an earlier one."""
+    """Whether the test must run alone, since other tests may have spoiled an earlier attempt."""
     speed: ModelSpeed | None = None
     watch: StarvationWatch | None = None
     trials: Trials | None = None

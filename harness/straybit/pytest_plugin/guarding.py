@@ -73,7 +73,10 @@ def _is_own(fixturedef: pytest.FixtureDef[Any]) -> bool:
 def _guarding(
     fixturedef: pytest.FixtureDef[Any], guard: AccessGuard
 ) -> Generator[None, object, object]:
-    """Finalizers run from last to first, so these two enclose those of the fixture."""
+    """Guard a fixture's setup, and arrange for its teardown to be guarded, too.
+
+    Finalizers run from last to first, so the two that this adds enclose those of the fixture.
+    """
     teardown = ExitStack()
     fixturedef.addfinalizer(teardown.close)
     try:
@@ -84,7 +87,11 @@ def _guarding(
 
 
 def _find_guard(config: pytest.Config, file: Path) -> AccessGuard | None:
-    """An earlier fixture may have chosen another project or engine for the same file."""
+    """Return the guard for a compose file, or None unless its tests run on a copy.
+
+    Guards are cached by project and engine, too, since an earlier fixture may have chosen others
+    for the same file.
+    """
     from straybit.backends.containers.variables import users_environment  # noqa: PLC0415 - only for a compose file
 
     key = file, *map(users_environment().get, PROJECT_VARIABLES)
@@ -125,7 +132,10 @@ def guard_test(item: pytest.Item, guard: AccessGuard) -> None:
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add the way to the copy to a failure, since the kernel gives a program no reason."""
+    """Add to a failure how a program reaches the copy's ports.
+
+    The kernel gives no reason when it refuses a connection to the original.
+    """
     report = yield
     guard = item.stash.get(_GUARD_OF_TEST, None)
     if report.failed and guard and (advice := guard.describe_ways()):

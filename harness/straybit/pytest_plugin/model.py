@@ -52,7 +52,10 @@ def start_model(
 def _get_cluster(
     pool: Pool, topology: Topology, backend: str, defences: str, seed: int, attempts: Attempts
 ) -> ReferenceCluster:
-    """If it cannot start, fail the test with a plain message and without an internal traceback."""
+    """Return the reference cluster for a test, from the pool.
+
+    If it cannot start, fail the test with a plain message and without an internal traceback.
+    """
     if not isinstance(seed, int) or seed < 0:
         pytest.fail(f"straybit_seed is {seed!r}; it must be 0 or a positive integer", pytrace=False)
     factor = attempts.speed.factor if attempts.speed else 1

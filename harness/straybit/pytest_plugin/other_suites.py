@@ -17,7 +17,10 @@ _LEFT_OUT: pytest.StashKey[set[Path]] = pytest.StashKey()
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Ignore the folder of such a suite. pytest does not ask about one that the user has named."""
+    """Ignore the folder of a drafted suite that has another target than this run.
+
+    pytest does not ask about a folder that the user has named.
+    """
     if not is_other_suite(config, collection_path):
         return None
     config.stash.setdefault(_LEFT_OUT, set()).add(collection_path)

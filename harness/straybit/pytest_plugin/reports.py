@@ -72,7 +72,10 @@ class ClusterTest:
 
     @property
     def needs_whole_test(self) -> bool:
-        """Whether replaying the last trial on a user's system would pass, since it did no harm."""
+        """Whether only the whole test can repeat a failure, and not `straybit replay`.
+
+        That is so on a user's system if the last trial did no harm, since its replay would pass.
+        """
         from straybit.outcome import DANGEROUS  # noqa: PLC0415 - only for tests with a cluster
 
         if self.trials is None or self.trials.system.is_own or not self.trials.made:
@@ -81,7 +84,7 @@ class ClusterTest:
         return record is None or record.outcome not in DANGEROUS
 
     def list_bad_attempts(self) -> tuple[AttemptSummary, ...]:
-        """Return the attempts up to this one that failed or saw harm. Another one may not."""
+        """Return the attempts so far that failed or saw harm, which a later one may not repeat."""
         from straybit.report.suite.cells import summarize_attempt  # noqa: PLC0415 - as above
         from straybit.report.suite.story import ReportedTest  # noqa: PLC0415 - as above
 
@@ -108,21 +111,21 @@ UNREAD = "straybit: may not have been read"
 
 # Attributes that are added to pytest's reports. xdist passes them on to its controller.
 UNPROVEN = "straybit_unproven"
-"""Set if a trial proved nothing."""
+"""A report's attribute that is set if a trial proved nothing."""
 LATE_HARM = "straybit_late_harm"
-"""Set if the cluster broke after its last recovery."""
+"""A report's attribute that is set if the cluster broke after its last recovery."""
 REPEAT = "straybit_repeat"
-"""The command that repeats a failure."""
+"""A report's attribute with the command that repeats a failure."""
 SUMMARY = "straybit_summary"
-"""What the test did: a `ReportedTest` as built-in types."""
+"""A report's attribute with what the test did: a `ReportedTest` as built-in types."""
 SPOOL = "straybit_spool"
-"""The name of the test's `StormSpool`."""
+"""A report's attribute with the name of the test's `StormSpool`."""
 FAILURE = "straybit_failure"
-"""Why and where a phase failed: members of a `PytestResult` as built-in types."""
+"""A report's attribute with why and where a phase failed: members of a `PytestResult`."""
 SENTENCE = "straybit_sentence"
-"""Why a phase failed, in one line."""
+"""A report's attribute that says in one line why a phase failed."""
 USES_STRAYBIT = "straybit_used"
-"""Set if the test or module uses straybit."""
+"""A report's attribute that is set if the test or the module uses straybit."""
 
 
 @pytest.hookimpl(wrapper=True)
@@ -147,7 +150,11 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 
 
 def _reconsider(error: BaseException, trials: Trials) -> None:
-    """Skip a test that needs a blank, and expect a failure that it accepts. Neither hides harm."""
+    """Turn a test's error into a skip or an expected failure if it is one, or add advice.
+
+    A test is skipped if it needs a blank of the description, and a failure is expected if the test
+    accepts its risk. Neither hides harm.
+    """
     __tracebackhide__ = True
     from straybit.chaos.errors import TrialFailed, UndescribedError  # noqa: PLC0415 - only for tests with a cluster
     from straybit.quoting import gate  # noqa: PLC0415 - as above

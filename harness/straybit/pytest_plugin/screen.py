@@ -16,12 +16,15 @@ from straybit.report.console.status import Status
 
 _ERASE_BELOW = "\x1b[J"
 _DOWN, _UP = "\x1bD", "\x1bM"
-"""Going down scrolls at the last line (VT100)."""
+"""The VT100 codes that move the cursor down and up. Going down scrolls at the last line."""
 _SAVE_CURSOR, _GO_BACK = "\x1b7", "\x1b8"
 
 
 class AnyScreen(Protocol):
-    """A `Screen`, or that of another process. `silent_since` is the time of its last line."""
+    """A place to show lines and a status: this process's `Screen`, or that of another.
+
+    `silent_since` is the time of its last line.
+    """
 
     is_live: bool
     silent_since: float
@@ -59,7 +62,7 @@ class Screen:
         self.silent_since = time.monotonic()
 
     def _copy(self, stream: TextIO) -> TextIO:
-        """A copy of the descriptor stays on the terminal when pytest captures the original."""
+        """Return a duplicate of a stream, which stays on the terminal while pytest captures it."""
         try:
             descriptor = os.dup(stream.fileno())
         except (OSError, AttributeError):  # it is no file
@@ -68,7 +71,7 @@ class Screen:
         return self._cleanup.enter_context(copy)
 
     def write_line(self, line: str, *, is_announcement: bool = False) -> None:
-        """See AnyScreen."""
+        """Print a line of its own, below any line that pytest has not finished."""
         with self._lock:
             self._erase_status()
             if self._terminal and not self._is_worker and self._writer.width_of_current_line:
@@ -80,7 +83,7 @@ class Screen:
             self.silent_since = time.monotonic()
 
     def show_status(self, *statuses: RenderableType) -> None:
-        """Replace the status by the first line of each of these."""
+        """Replace the status with the first line of each of the `statuses`."""
         with self._lock, suppress(OSError):
             if not statuses:
                 self._erase_status()
@@ -118,7 +121,10 @@ class Screen:
 
 
 def _allows_status(config: pytest.Config) -> bool:
-    """Return False in CI, and if a test's own output would run into the status."""
+    """Return whether the terminal may show a status line.
+
+    It may not in CI, or if a test's own output would run into the status.
+    """
     if os.environ.get("CI") or os.environ.get("TERM") == "dumb":
         return False
     has_live_log = config.pluginmanager.has_plugin("logging") and (

@@ -20,7 +20,7 @@ _REPEAT_STEP = "__pytest_repeat_step_number"
 
 
 class Selection:
-    """The tests before any plugin has deselected some, and just before pytest-split has."""
+    """A plugin that notes the tests before any deselection, and just before pytest-split's."""
 
     def __init__(self, config: pytest.Config) -> None:
         self._collected: list[pytest.Item] = []

@@ -42,7 +42,7 @@ class _SuiteConfig:
 
 
 def locate_target(config: pytest.Config, name: str) -> str:
-    """Look for a compose file that the configuration file names beside that file first."""
+    """Return the path of a target, looking first beside the configuration file that names it."""
     if config.inipath is not None and name == config.getini(dest("target")):
         beside = config.inipath.parent / name
         if beside.is_file():

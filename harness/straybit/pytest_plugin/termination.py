@@ -32,7 +32,7 @@ class TerminationHandler:
             os.register_at_fork(before=self._before_fork, after_in_parent=self._after_fork)
 
     def __call__(self, number: int, _: FrameType | None) -> None:
-        """Handle the signal."""
+        """Ask pytest to stop on the first SIGTERM, and end the process on a later one."""
         __tracebackhide__ = True
         if os.getpid() != self._pid:  # forked by another thread
             _die()

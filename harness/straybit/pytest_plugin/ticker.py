@@ -13,13 +13,16 @@ from straybit.report.console.status import Status, describe_activity
 from straybit.waiting import Wait, current_wait
 
 REFRESH_S = 0.5
-"""Long, because drawing competes with the workload for the interpreter."""
+"""How often the status is redrawn: seldom, since that competes with the workload."""
 PLAIN_INTERVAL_S = 20.0
-"""The longest silence in a log."""
+"""The longest time without a line of progress, if the output is a log and not a terminal."""
 
 
 class Ticker:
-    """Runs until `close`. `find_trials` returns those of the test, once it has a cluster."""
+    """A thread that shows what a test is waiting for, until `close`.
+
+    `find_trials` returns the test's trials, once it has a cluster.
+    """
 
     def __init__(
         self, screen: AnyScreen, name: str, find_trials: Callable[[], Trials | None]

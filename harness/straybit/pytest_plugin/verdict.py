@@ -22,7 +22,7 @@ class VerdictReader:
         self._result: RunResult | None = None
 
     def pytest_unconfigure(self, config: pytest.Config) -> None:
-        """Keep the result, unless the folder only has that of an earlier run."""
+        """Read the run's result from its report, unless that is from an earlier run."""
         if RUN_ID not in config.stash:  # an option was refused
             return
         with suppress(OSError):

@@ -29,7 +29,10 @@ CLEANUP_TIMEOUT_S = 120.0
 
 
 class Controller:
-    """A plugin. `cores` have set the number of workers; None if the user has chosen it.
+    """The plugin in xdist's controller that gives the workers their tests and their seed.
+
+    `cores` have set the number of workers, and are None if the user has chosen it. `cores` have set
+    the number of workers; None if the user has chosen it.
 
     Each worker's messages arrive in a thread of its own. `lock` guards all members.
     """
@@ -44,7 +47,7 @@ class Controller:
         self._nodes: dict[str, WorkerController] = {}
         self._started: set[str] = set()
         self._channels: dict[str, execnet.Channel] = {}
-        """Those of the workers that may still have a copy."""
+        """The channel of each worker that may still have a copy."""
         self._handover: Handover | None = None
         self._cleanup = ExitStack()
         config.add_cleanup(self._cleanup.close)
@@ -188,7 +191,10 @@ class Controller:
 
 
 class SideBySide(LoadScheduling):  # type: ignore[misc]  # xdist ships no types
-    """What xdist sees of the rota. Only the collections of the workers are left to the base."""
+    """The scheduler that lets xdist follow the rota.
+
+    Only the collections of the workers are left to the base class.
+    """
 
     collection: list[str] | None
 

@@ -11,23 +11,23 @@ import psutil
 from straybit.backends.containers.engine import EngineError, ask_docker
 
 COPIES_PER_CORE = 2
-"""A test waits for most of its time."""
+"""How many copies one core can serve, since a test waits for most of its time."""
 MAX_WORKERS = 8
-"""With more, a drafted suite would still take as long as its storm."""
+"""The most workers of a run. With more, a drafted suite would still wait for its storm."""
 SAMPLE_S = 0.3
 """How long the processors are watched, if the last minute had any load that matters."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Cores:
-    """The `total` that copies could use, and how many of those other programs keep `busy`."""
+    """The `total` of cores that copies could use, and how many other programs keep `busy`."""
 
     total: int
     busy: float = 0.0
 
     @property
     def workers(self) -> int:
-        """How many copies the idle ones can serve."""
+        """How many copies the idle cores can serve."""
         return _count_workers(self.total - self.busy)
 
     def describe_load(self) -> str:
@@ -42,7 +42,10 @@ def _count_workers(cores: float) -> int:
 
 
 def measure_cores() -> Cores | None:
-    """Return None without an engine. Call it before the run puts its own load on the machine."""
+    """Return the cores that copies could use and their load, or None without an engine.
+
+    Call this before the run puts its own load on the machine.
+    """
     try:
         engine_cores = int(ask_docker(["info", "--format={{.NCPU}}"]))
     except (EngineError, ValueError):

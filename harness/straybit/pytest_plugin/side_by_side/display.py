@@ -13,7 +13,10 @@ from straybit.report.console.status import Status
 
 
 class Display:
-    """A plugin. Any thread may call `show`, which never writes while pytest does."""
+    """A plugin that shows the lines and the status of each worker on the terminal.
+
+    Any thread may call `show`, which never writes while pytest does.
+    """
 
     def __init__(self, config: pytest.Config) -> None:
         self._screen = Screen(config)
@@ -24,7 +27,7 @@ class Display:
 
     @property
     def is_live(self) -> bool:
-        """Whether it shows a status for each worker."""
+        """Whether the display shows a status for each worker."""
         return self._screen.is_live
 
     def show(self, worker: str, message: Shown) -> None:
@@ -54,7 +57,7 @@ class Display:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_logreport(self) -> Generator[None, object, object]:
-        """Leave the terminal to pytest."""
+        """Erase the statuses while pytest writes to the terminal."""
         with self._lock:
             self._screen.show_status()
             return (yield)

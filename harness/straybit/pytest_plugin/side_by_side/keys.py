@@ -2,6 +2,6 @@
 
 CHANNEL = "straybit_channel"
 OWNER = "straybit_owner"
-"""What identifies the controller in the labels of a seed."""
+"""The key for what identifies the controller in the labels of a seed."""
 IS_LIVE = "straybit_is_live"
-"""Whether the controller shows a status."""
+"""The key for whether the controller shows a status."""

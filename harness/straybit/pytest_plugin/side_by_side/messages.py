@@ -17,19 +17,19 @@ class _Message(msgspec.Struct, frozen=True, tag=True):
 
 
 class Collected(_Message, frozen=True):
-    """The numbers of the tests that take long."""
+    """A worker has collected the tests. `long` has the numbers of those that take long."""
 
     long: list[int]
 
 
 class UsageErrors(_Message, frozen=True):
-    """Why no test was collected, such as a misspelt name."""
+    """A worker has collected no tests, for these `reasons`, such as a misspelt name."""
 
     reasons: list[str]
 
 
 class Claim(_Message, frozen=True):
-    """Asks for the next test."""
+    """A worker asks for its next test."""
 
 
 class TestEnded(_Message, frozen=True):
@@ -40,15 +40,18 @@ class TestEnded(_Message, frozen=True):
 
 
 class AwaitOthers(_Message, frozen=True):
-    """Asks to go on once no other test runs."""
+    """A worker asks to go on once no other test runs."""
 
 
 class FindSeed(_Message, frozen=True):
-    """Asks for the seed that a worker has shared."""
+    """A worker asks for the seed that another one has shared."""
 
 
 class ShareSeed(_Message, frozen=True):
-    """A copy works. The reply means that the controller now removes its seed."""
+    """A worker shares the seed of a copy that works.
+
+    The reply means that the controller has taken on the removal of that seed.
+    """
 
     handover: Handover
     footprint: Footprint
@@ -82,14 +85,14 @@ class Finished(_Message, frozen=True):
 
 
 class Reply(_Message, frozen=True):
-    """The answer to a question, with the member that was asked for, if there is any."""
+    """The controller's answer to a worker, with the test or the seed that it asked for."""
 
     test: int | None = None
     handover: Handover | None = None
 
 
 class Stop(_Message, frozen=True):
-    """The run was interrupted."""
+    """The controller tells a worker to stop, because the run was interrupted."""
 
 
 Shown = Line | Waiting | Idle

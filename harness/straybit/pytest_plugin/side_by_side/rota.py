@@ -13,9 +13,9 @@ QUICK_FIRST = 2
 @dataclass
 class _Worker:
     tests: deque[int] = field(default_factory=deque)
-    """Those that it has claimed and not ended: the one that runs, and perhaps the next."""
+    """The tests that the worker has claimed and not ended: the running one, and any next."""
     position: int = -1
-    """The place of its last claim in the order. A worker cannot go back."""
+    """The place of the worker's last claim in the order. A worker cannot go back."""
     has_asked_in_vain: bool = False
     has_left: bool = False
 
@@ -31,13 +31,16 @@ def order_tests(count: int, long: Collection[int]) -> list[int]:
 
 
 class Rota:
-    """Tests are numbers, and workers are names. At most `places` workers run tests at a time."""
+    """Decides which worker runs which test. At most `places` workers run tests at a time.
+
+    Tests are numbers, and workers are names.
+    """
 
     def __init__(self) -> None:
         self.places = 1
         self.order: list[int] = []
         self._unclaimed: list[int] = []
-        """Places in `order`, in ascending order."""
+        """The places in `order` of the tests that no worker has claimed, in ascending order."""
         self._queued: deque[str] = deque()
         self._admitted: dict[str, _Worker] = {}
         self._waiting: deque[str] = deque()
@@ -49,7 +52,7 @@ class Rota:
         return bool(self._unclaimed)
 
     def begin(self, order: list[int]) -> None:
-        """Offer these tests."""
+        """Offer these tests to the workers, in this order."""
         self.order = order
         self._unclaimed = list(range(len(order)))
 
@@ -116,7 +119,10 @@ class Rota:
         self._waiting.append(name)
 
     def choose_alone(self) -> str:
-        """Return the worker that may go on now, or "". The others go first, as long as they can."""
+        """Return the waiting worker that may now go on alone, or an empty string.
+
+        The others go first, as long as they can.
+        """
         others = (one for name, one in self._admitted.items() if name not in self._waiting)
         if not self._waiting or not all(worker.is_done for worker in others):
             return ""

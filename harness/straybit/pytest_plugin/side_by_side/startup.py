@@ -44,7 +44,10 @@ def register_worker(config: pytest.Config) -> None:
 
 
 def _may_distribute(config: pytest.Config) -> bool:
-    """A user who names another way to distribute tests gets that."""
+    """Return whether pytest's options let straybit distribute the tests over workers.
+
+    A user who names another way to distribute tests gets that.
+    """
     option = config.option
     if hasattr(config, "workerinput") or not hasattr(option, "numprocesses"):
         return False

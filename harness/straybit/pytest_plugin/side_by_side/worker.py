@@ -27,14 +27,17 @@ WORKER: pytest.StashKey[Worker] = pytest.StashKey()
 
 
 class Worker:
-    """A plugin, and the `SeedKeeper` of its process."""
+    """The plugin in an xdist worker that runs the tests which the controller gives it.
+
+    It is also the `SeedKeeper` of its process.
+    """
 
     def __init__(self, config: pytest.Config) -> None:
         given = config.workerinput  # type: ignore[attr-defined]
         self._channel = given[keys.CHANNEL]
         self.owner: str = given[keys.OWNER]
         self.has_company: bool = given["workercount"] > 1
-        """Whether other tests may run beside its own."""
+        """Whether other tests may run beside those of this worker."""
         self._replies: SimpleQueue[Reply] = SimpleQueue()
         self._has_claimed = False
         self._claimed: pytest.Item | None = None
@@ -66,16 +69,16 @@ class Worker:
     # -- what a test may ask for -------------------------------------------------------------------
 
     def await_others(self) -> None:
-        """Return when no other test runs. None begins before this one has ended."""
+        """Wait until no other test runs. None begins before this one has ended."""
         with waiting_for("the other tests to end"):
             self._ask(messages.AwaitOthers())
 
     def find_seed(self) -> Handover | None:
-        """See SeedKeeper."""
+        """Ask the controller for the seed that a worker has shared, if any."""
         return self._ask(messages.FindSeed()).handover
 
     def keep_seed(self, handover: Handover, footprint: Footprint) -> None:
-        """See SeedKeeper."""
+        """Give a seed to the controller, and return once it has taken on its removal."""
         self._ask(messages.ShareSeed(handover, footprint))
 
     # -- hooks -------------------------------------------------------------------------------------
@@ -96,7 +99,7 @@ class Worker:
 
     @pytest.hookimpl(tryfirst=True)  # before xdist tells the controller
     def pytest_collection_finish(self, session: pytest.Session) -> None:
-        """Name the tests that should begin early."""
+        """Tell the controller which tests have a storm, and should therefore begin early."""
         self.has_company &= len(session.items) > 1
         storms = [number for number, item in enumerate(session.items) if uses_fault(item, Storm)]
         self.send(messages.Collected(storms))
@@ -121,7 +124,7 @@ class Worker:
 
     @pytest.hookimpl(wrapper=True, specname="pytest_runtest_protocol")
     def pytest_end_test(self, item: pytest.Item) -> Generator[None, object, object]:
-        """Tell the controller when one of its own has ended."""
+        """Tell the controller when a test that this worker has run has ended."""
         self._is_running = False
         result = yield
         if self._is_running:
@@ -142,7 +145,7 @@ class Worker:
 
     @pytest.hookimpl(wrapper=True, trylast=True)  # before xdist tells the controller
     def pytest_sessionfinish(self) -> Generator[None, object, object]:
-        """Say when all copies are gone."""
+        """Tell the controller when all copies of this worker are gone."""
         self._is_finishing = True
         try:
             return (yield)
@@ -154,7 +157,7 @@ class Worker:
 
 
 class _RemoteScreen:
-    """See `AnyScreen`."""
+    """An `AnyScreen` that sends its lines and its status to the controller."""
 
     def __init__(self, worker: Worker, test: str, *, is_live: bool) -> None:
         self._worker = worker

@@ -10,10 +10,10 @@ from straybit.targets.compose.drafting.seen import SeenCluster
 
 
 class ApplicationTests(Family):
-    """A reboot, `down` and `up`, updates, and the tests with writes."""
+    """Drafts the tests of a whole application: reboots, `down` and `up`, updates and writes."""
 
     def add_whole_application(self) -> None:
-        """Add those that fit, if the tests run on a copy."""
+        """Add the tests of the whole application that fit, if the tests run on a copy."""
         seen = self._seen
         if not self._outline.is_tested_as_a_whole:
             if seen.checked_callers:
@@ -40,7 +40,10 @@ class ApplicationTests(Family):
         self._add_writes()
 
     def _add_writes(self) -> None:
-        """These run once the description has the visitor's `write` and `read`."""
+        """Add the tests that write through the application.
+
+        They run once the description has the visitor's `write` and `read`.
+        """
         seen = self._seen
         if not seen.ways_in:
             return

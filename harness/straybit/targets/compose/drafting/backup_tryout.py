@@ -21,7 +21,7 @@ _PLACEHOLDER = re.compile(r" ?<(\w+)>")
 
 
 def suggest_backup(store: DrivenStore, services: ComposeServices) -> SuggestedBackup:
-    """Return commands that fit, or else why there are none."""
+    """Return the commands that back up and restore a store, or else why none fit."""
     facts = facts_for(store.settings.kind).backup
     if facts is None or not facts.backup:
         return SuggestedBackup(why_none="straybit knows no usual commands for this store")

@@ -30,7 +30,10 @@ _ID = re.compile(rb"[\da-f]{8}-[\da-f-]{27}|[^\W_]*\d[^\W_]*")
 
 
 def with_caches(seen: SeenApplication, services: ComposeServices, say: Say) -> SeenApplication:
-    """Mark the stores that the application fills again. Call it last, since it empties those."""
+    """Mark as caches the stores that the application fills again.
+
+    Call this last, since it empties those stores.
+    """
     assert services.copy is not None, "only the store of a copy may be emptied"
     stores = list(seen.stores)
     for index, tried in enumerate(stores):
@@ -48,7 +51,10 @@ def with_caches(seen: SeenApplication, services: ComposeServices, say: Say) -> S
 
 
 def _is_candidate(tried: TriedStore, seen: SeenApplication, services: ComposeServices) -> bool:
-    """A store that the user has described stays as it is."""
+    """Return whether a store may be a cache: one node, and no volume for its data.
+
+    A store that the user has described stays as it is.
+    """
     names = [name for node in tried.settings.nodes for name in services.replicas_of(node)]
     if tried.error or tried.is_cache or seen.description.stores or len(names) != 1:
         return False

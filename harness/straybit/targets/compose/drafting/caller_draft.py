@@ -26,14 +26,17 @@ _EXAMPLE_PORT = 8000
 
 
 class CallerDraft:
-    """`stores` has the name of each store, by its first node."""
+    """Drafts the key `callers`, and the comments on the visitor's commands.
+
+    `stores` has the name of each store, by its first node.
+    """
 
     def __init__(self, seen: SeenApplication, stores: Mapping[str, str]) -> None:
         self._seen = seen
         self._stores = stores
 
     def lines(self) -> Iterator[str]:
-        """Yield the key, and comments on what it lacks."""
+        """Yield the lines of the key `callers`, and comments on what it leaves unchecked."""
         if callers := self._seen.drafted_callers:
             yield from comment(_PURPOSE)
             yield "callers:"
@@ -59,7 +62,7 @@ class CallerDraft:
             yield f"ports: {sequence(caller.ports)}"
 
     def visitor_lines(self) -> Iterator[str]:
-        """Yield a comment, if the application has a way in."""
+        """Yield a comment on the visitor's `prepare` and `healthy`, if there is a way in."""
         if address := self._address:
             curl = self._curl
             yield from comment(_VISITOR_PURPOSE)
@@ -88,7 +91,10 @@ class CallerDraft:
 
     @property
     def _curl(self) -> str:
-        """The name of a proxy's site does not resolve in the copy."""
+        """The `curl` command with which the visitor reaches the application.
+
+        The name of a proxy's site does not resolve in the copy, so that connects to localhost.
+        """
         url = urlsplit(self._address)
         words = ["curl", "-k"] if url.scheme == "https" else ["curl"]
         if url.hostname not in (None, "localhost"):
@@ -96,7 +102,7 @@ class CallerDraft:
         return " ".join(words)
 
     def describe_checks(self) -> Iterator[str]:
-        """Yield a sentence for each service."""
+        """Yield a sentence for each service on how the tests check it."""
         for service, caller in self._seen.callers.items():
             if caller.is_optional:
                 yield f"{service} only gets warnings, since nothing seems to need it."

@@ -22,7 +22,9 @@ RECONNECT_S = 20.0
 
 
 class CallerTryout:
-    """Tries the services with these `names`. Methods raise BackendError and ProxyError.
+    """Finds out how the tests can check each service in `names`.
+
+    Methods raise BackendError and ProxyError. Methods raise BackendError and ProxyError.
 
     It needs the recording of all links since attaching.
     """
@@ -61,7 +63,11 @@ class CallerTryout:
         return {name: self._with_role(name, running) for name in running}
 
     def _try_all(self, silent: Collection[str]) -> dict[str, TriedCaller]:
-        """The ways in come first, so that their pages are the ones that reach the stores."""
+        """Try each running service once, and return how it can be checked.
+
+        Those with a published port come first, so that their pages are the ones that reach the
+        stores.
+        """
         self._use.watch(self._say, silent=silent)
         names = [name for name in self._names if self._services.running(name)]
         health = ContainerHealth(self._services)
@@ -104,7 +110,11 @@ class CallerTryout:
         return replace(tried[name], is_optional=is_console and has_other_way)
 
     def _is_like_console(self, name: str, tried: TriedCaller) -> bool:
-        """Somebody else's program without a policy or data, which waits for a visitor to log in."""
+        """Return whether a service looks like an admin console, which nothing else needs.
+
+        That is somebody else's program without a policy or data, which waits for a visitor to log
+        in.
+        """
         neighbours = self._neighbours
         service = self._services.application.model["services"][name]
         details = self._services.details[name]

@@ -16,7 +16,10 @@ from straybit.targets.compose.system.host import ComposeHost
 
 
 class DiskSurvey:
-    """Surveys a copy. `ids` are new ones that its stores have got `since` a Unix time."""
+    """Surveys which nodes of a copy keep data in volumes.
+
+    `ids` are new ones that its stores have got `since` a Unix time.
+    """
 
     def __init__(
         self, host: ComposeHost, disks: CopyDisks, *, ids: Collection[bytes], since: float, say: Say
@@ -29,7 +32,7 @@ class DiskSurvey:
         self._say = say
 
     def add_to(self, seen: SeenApplication) -> SeenApplication:
-        """Add what the disks allow, and which stores need none."""
+        """Return `seen` with the nodes whose disks can get faults, and with caches marked."""
         data = self._disks.find_data()
         reasons = {
             service: data.describe_unreachable(self._services.replicas_of(service))

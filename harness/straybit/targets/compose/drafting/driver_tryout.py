@@ -82,7 +82,7 @@ class DriverTryout:
             self._tried[nodes] = tried, driven
 
     def try_cluster(self, names: Collection[str], own: _Named | None = None) -> TriedStore:
-        """Also wait until the services work together."""
+        """Try a driver on these services, wait until they are healthy, and return the result."""
         self.try_data(names, own)
         tried, driven = self._tried[tuple(sorted(names))]
         if driven is None or tried.error:
@@ -126,7 +126,7 @@ class DriverTryout:
         return [driven for tried, driven in self._tried.values() if driven and not tried.error]
 
     def save_points(self) -> dict[str, str]:
-        """See DrivenStore."""
+        """Return the mount point to which each node of a working store saves when it stops."""
         return {name: point for one in self._working for name, point in one.save_points().items()}
 
     def close(self) -> None:
@@ -134,7 +134,10 @@ class DriverTryout:
         self._cleanup.close()
 
     def _start_timeout_s(self, names: Collection[str]) -> float:
-        """A store may take as long for its first start as for a recovery."""
+        """Return how long these services may take to start.
+
+        A store may take as long for its first start as for a recovery.
+        """
         stores = [self._matches[name].store for name in names if name in self._matches]
         return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
@@ -145,7 +148,10 @@ class DriverTryout:
     # -- settings ----------------------------------------------------------------------------------
 
     def _candidates(self, nodes: Sequence[str]) -> Iterator[_Named]:
-        """Yield the plainest first. A tunnel into the container is last, since no fault hits it."""
+        """Yield the driver settings to try for a store, the plainest first.
+
+        A tunnel into the container is last, since no fault hits it.
+        """
         store = self._matches[nodes[0]].store
         containers = [name for node in nodes for name in self._services.replicas_of(node)]
         sources = list(map(self._services.login_source, containers))
@@ -182,9 +188,10 @@ class DriverTryout:
         return _first_port(texts)
 
     def _log_in(self, candidates: Sequence[_Named], timeout_s: float) -> _Result:
-        """Once a node has turned a login down, the others only get the usual time to start.
+        """Try the candidate settings until one can log in, and return it or the best failure.
 
-        A login may still be created, but a server does not gain what its driver needs.
+        Once a node has turned a login down, the others only get the usual time to start. A login
+        may still be created, but a server does not gain what its driver needs.
         """
         results: list[_Result] = []
 
@@ -216,7 +223,10 @@ class DriverTryout:
         return results[-1]
 
     def _in_applications_database(self, working: DrivenStore) -> _Result | None:
-        """That may have weaker settings than the default one. Return None unless it is safe."""
+        """Try a driver in the application's own database, or return None unless that is safe.
+
+        That database may have weaker settings than the default one.
+        """
         store = self._matches[working.settings.nodes[0]].store
         sources = list(map(self._services.login_source, working.containers))
         place = next(existing_places(store.databases, sources, ()), "")
@@ -254,7 +264,7 @@ class DriverTryout:
     # -- data --------------------------------------------------------------------------------------
 
     def _write_and_read(self, driven: DrivenStore) -> str:
-        """Return what is wrong."""
+        """Write to a store until its nodes show the data, and return what is wrong, or ""."""
         if objection := driven.why_unsafe():
             return objection
         shown = rehearsal_for(driven.new_store(), LIVE).show_values(START_TIMEOUT_S)
@@ -267,7 +277,10 @@ class DriverTryout:
 
 
 def _without_futile_logins(results: Sequence[_Result]) -> list[_Result]:
-    """If the driver cannot use what listens at a port, no other login would help there."""
+    """Return the results without other logins at ports that the driver cannot use.
+
+    If the driver cannot use what listens at a port, no other login would help there.
+    """
 
     def listener(tried: TriedStore) -> object:
         return tried.settings.host, tried.settings.port, tried.settings.tls
@@ -281,7 +294,10 @@ def _without_futile_logins(results: Sequence[_Result]) -> list[_Result]:
 
 
 def _vagueness(tried: TriedStore) -> tuple[bool, ...]:
-    """A server that has answered tells the user more than a port that has not."""
+    """Return a sort key that puts the most informative failure first.
+
+    A server that has answered tells the user more than a port that has not.
+    """
     return not tried.is_rejected, not tried.is_unsupported, not tried.is_forming
 
 

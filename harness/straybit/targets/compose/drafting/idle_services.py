@@ -29,12 +29,18 @@ def find_idle_services(copy: ApplicationCopy) -> Iterator[str]:
 
 
 def _is_reachable(service: Model) -> bool:
-    """With a `network_mode`, any port that it listens on is that of the host or of a neighbour."""
+    """Return whether a service can be reached from outside its own networks.
+
+    With a `network_mode`, any port that it listens on is that of the host or of a neighbour.
+    """
     return bool(service.get("ports")) or service.get("network_mode", "none") != "none"
 
 
 def _is_socket(mount: Model) -> bool:
-    """The path is on the engine's host, which may be another machine."""
+    """Return whether a mount is a socket, judging by its name.
+
+    The path is on the engine's host, which may be another machine.
+    """
     return mount["type"] == "bind" and str(mount["source"]).endswith(".sock")
 
 

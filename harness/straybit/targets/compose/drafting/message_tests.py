@@ -26,10 +26,10 @@ CRC_CHECK = "gossip-crc"
 
 
 class MessageTests(Family):
-    """Flips in uploads, in routine messages and in writes."""
+    """Drafts the tests that flip a bit in an upload, a routine message or a write."""
 
     def add_upload(self) -> None:
-        """Add the test of MD5."""
+        """Add the test that MD5 rejects a changed upload to S3."""
         seen = self._seen
         service = seen.balancer or next(iter(seen.s3), None)
         if service is None:

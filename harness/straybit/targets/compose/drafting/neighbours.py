@@ -16,11 +16,14 @@ from straybit.targets.compose.network.traffic import TEST
 MAX_PORTS = 8
 """How many ports of a service are tried."""
 FIRST_RANDOM_PORT = 32_768
-"""Linux chooses one from here on for a server that names none."""
+"""The first port that Linux may choose for a server that names none."""
 
 
 class Neighbours:
-    """Methods raise BackendError and ProxyError."""
+    """The services that are not stores, with their ports and their links to other services.
+
+    Methods raise BackendError and ProxyError.
+    """
 
     def __init__(self, services: ComposeServices, attachment: Attachment) -> None:
         self.services = services
@@ -32,52 +35,58 @@ class Neighbours:
 
     @property
     def names(self) -> list[str]:
-        """All of them."""
+        """The names of all services that are not stores."""
         services = self.services
         return sorted({service_of(one) for one in services.names if not services.known_store(one)})
 
     def has_called(self, service: str, callees: Collection[str]) -> bool:
-        """Return whether it was seen with a connection to any of some services."""
+        """Return whether a service was seen with a connection to any of the `callees`."""
         return _has_link(self._attachment.used | self._attachment.bypassed, service, callees)
 
     def find_silent_servers(self) -> set[str]:
-        """Return those that listen on a port, and have had no connection to another service."""
+        """Return the services that listen on a port, and have never called another service."""
         callers = {link.caller for link in self._attachment.used | self._attachment.bypassed}
         return {name for name in self.names if name not in callers and self.ports_of(name)}
 
     def is_connected(self, service: str, callees: Collection[str]) -> bool:
-        """Return whether it has one now."""
+        """Return whether a service has a connection to any of the `callees` now."""
         return _has_link(self._attachment.proxied(), service, callees)
 
     def may_call(self, service: str, callees: Collection[str]) -> bool:
-        """Also count what the compose file suggests. Many connect only for a request."""
+        """Return whether a service has called any of the `callees`, or its settings suggest so.
+
+        Many services connect only for a request.
+        """
         return not self.callees_of(service).isdisjoint(callees)
 
     def callees_of(self, service: str) -> set[str]:
-        """Return all that it may call."""
+        """Return the services that a service has called, depends on, or names in a setting."""
         links = self._guesses | self._attachment.used | self._attachment.bypassed
         needed = self.services.application.model["services"][service].get("depends_on") or ()
         return {link.callee for link in links if link.caller == service}.union(needed)
 
     def links(self) -> set[ComposeLink]:
-        """Return those between services that were used, or that a setting names."""
+        """Return the links between services that were used, or that a setting names."""
         links = self._guesses | self._attachment.used | self._attachment.bypassed
         return {link for link in links if link.caller != TEST}
 
     def ports_of(self, service: str) -> list[int]:
-        """Return those on which it listens."""
+        """Return the first few ports on which a service listens."""
         sidecars = self._attachment.sidecars
         own = (sidecars.listening(one) for one in sidecars if one.service == service)
         return sorted(next(own, ()))[:MAX_PORTS]
 
     def lasting_ports(self, service: str) -> tuple[int, ...]:
-        """Return the ports on which it will also listen after a restart."""
+        """Return the ports on which a service will also listen after a restart."""
         declared = ports_of(self.services.application.model["services"][service])
         listening = self.ports_of(service)
         return tuple(port for port in listening if port < FIRST_RANDOM_PORT or port in declared)
 
     def speaks_http(self, service: str, port: int) -> bool:
-        """Ask for a file that any crawler asks for, and that no application acts on."""
+        """Return whether a service answers HTTP on a port.
+
+        This asks for a file that any crawler asks for, and that no application acts on.
+        """
         if (service, port) not in self._speaks_http:
             self._speaks_http[service, port] = False
             with suppress(OSError):

@@ -20,11 +20,17 @@ from straybit.targets.compose.drafting.seen import SeenApplication, SeenCluster
 
 KILL_S = 2
 KILL_WITH_CALLERS_S = 8
-"""Many clients retry for a few seconds, and then give up for good."""
+"""How long a killed node stays down if the tests check callers.
+
+Many clients retry for a few seconds, and then give up for good.
+"""
 PARTITION_S = 15
 LEASE_MARGIN_S = 5
 MIN_FAILOVER_NODES = 3
-"""A smaller cluster has no majority during a fault, so no read could break a promise."""
+"""The fewest nodes for which a test expects linearizable reads.
+
+A smaller cluster has no majority during a fault, so no read could break a promise.
+"""
 
 _NO_FAILOVER = "straybit found nothing that would let another node take over"
 _NO_GROUP = "no entry of `groups` has just these services"
@@ -32,7 +38,7 @@ _NO_KEYS = "it has no `s3`, and no working driver or `put` and `get`"
 
 
 class OutageTests(Family):
-    """Kills, partitions, restarts and storms."""
+    """Drafts the tests of kills, partitions, restarts and storms."""
 
     def add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
         """Add the kill of one node, and its partition or a failover."""
@@ -116,7 +122,7 @@ class OutageTests(Family):
         return f'Isolate(node, within="{group}")' if group else "Isolate(node)"
 
     def _add_coordinators(self, cluster: SeenCluster, failover: FailoverMode) -> None:
-        """Add the outage of each once, even if several stores share it."""
+        """Add a test of the outage of each coordinator, once even if several stores share it."""
         for coordinator in self._seen.coordinators_of(cluster):
             if self._outline.name_of(coordinator) in dict(
                 self._outline.uses[templates.COORDINATOR_TEST]
@@ -195,7 +201,10 @@ class OutageTests(Family):
         return self._outline.is_tested_as_a_whole and is_alone and not has_broker_clients
 
     def add_down_and_up(self, cluster: SeenCluster) -> None:
-        """A store also needs what its coordinator keeps."""
+        """Add the test of `down` and `up` for a cluster and all that it calls.
+
+        A store also needs what its coordinator keeps.
+        """
         seen = self._seen
         if self._outline.is_tested_as_a_whole:
             return

@@ -16,7 +16,10 @@ NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_d
 
 
 class SuiteOutline:
-    """`uses` has the subject and the values of each use of a template."""
+    """The tests that a draft has so far, and the reasons for those that it omits.
+
+    `uses` has the subject and the values of each use of a template.
+    """
 
     def __init__(self, seen: SeenApplication, description: DescriptionDraft) -> None:
         self.seen = seen
@@ -26,7 +29,7 @@ class SuiteOutline:
         }
         self.omissions: list[str] = []
         self.inapplicable: list[str] = []
-        """Those of them that no change of the description would make possible."""
+        """The omissions that no change of the description could turn into a test."""
 
     def add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
         """Add a test. If there are several, the cluster and the `part` tell their names apart."""
@@ -43,11 +46,11 @@ class SuiteOutline:
         self.inapplicable.append(sentence)
 
     def name_of(self, cluster: SeenCluster) -> str:
-        """Return the name of its group, or those of its services."""
+        """Return the name of a cluster's group, or else the names of its services."""
         return self.description.group_of(cluster.services) or ", ".join(cluster.services)
 
     def with_command(self, key: str, cluster: SeenCluster) -> list[str]:
-        """Return those of its services that have this key of the description."""
+        """Return the services of a cluster that have a driver or a command for this key."""
         return sorted(self.description.services_with(key).intersection(cluster.services))
 
     def leader_source(self, cluster: SeenCluster) -> str:
@@ -73,7 +76,10 @@ class SuiteOutline:
 
     @cached_property
     def is_tested_as_a_whole(self) -> bool:
-        """If it is only stores without a policy, their own tests ask the same."""
+        """Whether the application gets tests as a whole, such as a reboot.
+
+        It does not if it only has stores without a policy, since their own tests ask the same.
+        """
         seen = self.seen
         has_probes = bool(seen.clusters or seen.description.healthy or seen.with_healthcheck)
         return seen.description.copy and bool(
@@ -81,7 +87,7 @@ class SuiteOutline:
         )
 
     def why_unstoppable(self, cluster: SeenCluster) -> str:
-        """Return why one of its nodes must keep running, or an empty string."""
+        """Return why one of a cluster's nodes must keep running, or an empty string."""
         return next(filter(None, map(self.seen.unkillable.get, cluster.services)), "")
 
     def names_source(self, names: Sequence[str]) -> str:

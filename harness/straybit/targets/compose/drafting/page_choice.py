@@ -22,7 +22,10 @@ MAX_WALKS = 6
 
 
 class PageChoice:
-    """What the pages cause is added to `use`. Methods raise BackendError and ProxyError."""
+    """Chooses the pages that show whether a service works.
+
+    The requests that the pages cause are added to `use`. Methods raise BackendError and ProxyError.
+    """
 
     def __init__(self, neighbours: Neighbours, use: StoreUse) -> None:
         self._neighbours = neighbours
@@ -30,12 +33,12 @@ class PageChoice:
         self._client = neighbours.pages
         self._use = use
         self.writers: dict[str, str] = {}
-        """In place, the GET after which each service has got no other."""
+        """For a run in place, why each service gets no more GETs: one may have changed data."""
         self._with_logins: set[str] = set()
         """The services whose OpenAPI file has GETs that need a login."""
 
     def find_pages(self, name: str) -> list[Page]:
-        """Return those of a service. For a proxy, they are pages of the services behind it."""
+        """Return the pages that check a service. A proxy's are those of the services behind it."""
         is_copy = self._services.copy is not None
         if not (is_copy or self._use.can_see_writes(name)) or name in self.writers:
             return []

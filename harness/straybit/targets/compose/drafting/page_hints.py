@@ -59,7 +59,7 @@ def _parse_json(text: str) -> object:
 
 
 def _strings_in(document: object) -> Iterator[str]:
-    """Yield those near the top first."""
+    """Yield the strings in a JSON document, those near the top first."""
     values = [document]
     for value in values:
         if isinstance(value, str):
@@ -77,7 +77,7 @@ class ApiPages:
 
     @classmethod
     def read(cls, answer: PageAnswer) -> ApiPages | None:
-        """Return None unless the reply is OpenAPI 3 or Swagger 2 in JSON."""
+        """Return the pages of a reply that is OpenAPI 3 or Swagger 2 in JSON, or else None."""
         document = _parse_json(answer.body)
         if not (isinstance(document, dict) and document.keys() & {"openapi", "swagger"}):
             return None
@@ -92,7 +92,10 @@ class _OpenApi:
     document: Mapping[str, Any]
 
     def list_pages(self) -> ApiPages:
-        """A page without parameters is likelier to have content."""
+        """Return the paths that take a GET, with the fewest parameters first.
+
+        A page without parameters is likelier to have content.
+        """
         public, with_login = [], []
         items = self.document["paths"].items()
         for template, item in sorted(items, key=lambda pair: pair[0].count("{")):
@@ -131,7 +134,10 @@ class _OpenApi:
         return f"{path}?{query}" if query else path
 
     def _value(self, parameter: Mapping[str, Any]) -> str:
-        """An id that does not exist is looked up in the store, too."""
+        """Return a value for a parameter: its example or its default, or else a made-up id.
+
+        An id that does not exist is looked up in the store, too.
+        """
         schema = {**parameter, **self._resolve(parameter.get("schema", {}))}
         examples = [schema.get("example"), schema.get("default"), *schema.get("enum", ())]
         usual = _ABSENT_UUID if "uuid" in schema.get("format", "") else "1"

@@ -27,7 +27,7 @@ from straybit.targets.compose.drafting.page_hints import ApiPages, is_harmless, 
 from straybit.waiting import waiting_for
 
 PATHS = ("/health", "/healthz", "/ready")
-"""The only guesses on the user's own containers."""
+"""The usual paths for health, which are the only guesses on the user's own containers."""
 MORE_PATHS = (
     *("/readyz", "/health/ready", "/api/health", "/status"),
     "/server/health",  # Directus
@@ -46,11 +46,14 @@ OPENAPI_PATHS = (
 MAX_LINKED_PAGES = 15
 MAX_API_PAGES = 25
 MAX_WALK_S = 30.0
-"""After this time, a walk asks for no further page."""
+"""How long a walk over a service's pages may ask for further ones."""
 PAGES_AT_ONCE = 5
-"""The requests of a page can be read only after a delay, which these pages share."""
+"""How many pages are visited in a batch.
+
+The requests of a page can be read only after a delay, which these pages share.
+"""
 TELLING_CHECKS = 3
-"""A check must reach a store this often in a row. Once may be luck, or fill a cache."""
+"""How often in a row a check must reach a store. Once may be luck, or fill a cache."""
 START_S = 20.0
 """How long the front page may fail, as it does while a service behind it is starting."""
 POLL_S = 0.25
@@ -126,7 +129,10 @@ class PageSearch:
         yield from self._visit_all(map(self._page_at, (*PATHS, *MORE_PATHS)))
 
     def _page_at(self, path: str) -> Page:
-        """A proxy may strip the prefix of its route, which the service then does not know."""
+        """Return the page for a service's path, with the prefix of its route in front.
+
+        A proxy may strip that prefix, which the service then does not know.
+        """
         prefix = "" if path.startswith(self.front.path) else self.front.path.rstrip("/")
         return Page.parse(f"{self.front.host}:{self.front.port}{prefix}{path}")
 
@@ -137,7 +143,7 @@ class PageSearch:
             yield from self._visit_all(pages)
 
     def _take_links(self) -> list[Page]:
-        """Of the pages that differ only in ids, one is enough."""
+        """Return the linked pages to visit next, and only one of those that differ only in ids."""
         shapes = set(map(_shape_of, self._asked))
         pages: list[Page] = []
         for page in filter(self._may_ask, self._links):
@@ -149,7 +155,7 @@ class PageSearch:
         return pages
 
     def _look_for_api(self, page: Page) -> None:
-        """The page may be the file itself, or docs that name it."""
+        """Read the OpenAPI file from a page, which may be the file itself or docs that name it."""
         answer = self._get(page) if self._may_ask(page) else None
         if answer and not self._read_api(answer) and "html" in answer.media_type:
             links = (link for link in links_in(answer) if link not in answer.links)
@@ -171,7 +177,11 @@ class PageSearch:
             self._links += self._resolve(visit.page, links, location=visit.answer.location)
 
     def _resolve(self, page: Page, links: Iterable[str], *, location: str = "") -> Iterator[Page]:
-        """A query often has a token. A redirection may tell the name that the service expects."""
+        """Yield the pages to which a page's links lead, if they are the service's and harmless.
+
+        A link with a query is skipped, since that often has a token. A redirection may tell the
+        name that the service expects.
+        """
         scheme = "https" if self._client.speaks_tls(self._service, page) else "http"
         for link in links:
             with suppress(ValueError):
@@ -202,7 +212,11 @@ class PageSearch:
             yield from visits
 
     def _visit(self, page: Page) -> Visit | None:
-        """The first GET may meet a connection that attaching has closed, or open a new one."""
+        """Request a page several times, and return its visit if it answers the same each time.
+
+        The first GET does not count: it may meet a connection that attaching has closed, or open a
+        new one.
+        """
         self._asked.add(page)
         self._get(page)
         answers, periods = [], []
@@ -225,7 +239,7 @@ class PageSearch:
         return Visit(page, first, periods)
 
     def _get(self, page: Page) -> PageAnswer | None:
-        """Return None for a failure."""
+        """Request a page once, and return its answer, or None for a failure."""
         began = LIVE.now()
         try:
             reads = PageBody.JSON if self._guard is None else PageBody.HTML

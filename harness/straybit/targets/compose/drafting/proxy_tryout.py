@@ -36,7 +36,10 @@ _PROGRAMS = re.compile(
     r"(^|/)(haproxy|pgbouncer|pgpool|pgcat|odyssey|proxysql|maxscale|mysqlrouter"
     r"|envoy|nginx|traefik)\b"
 )
-"""These are tried even if they have not called the store: a pooler waits for its first client."""
+"""Matches the programs of known balancers and poolers.
+
+These are tried even if they have not called the store: a pooler waits for its first client.
+"""
 
 
 @dataclass(frozen=True)
@@ -50,7 +53,10 @@ class _Port:
 
 
 class ProxyTryout:
-    """Writes to the run of a working driver, which removes that again."""
+    """Finds the proxies in front of a store by writing through their ports.
+
+    It writes to the run of a working driver, which removes that data again.
+    """
 
     def __init__(self, driven: DrivenStore, neighbours: Neighbours) -> None:
         self._driven = driven
@@ -91,7 +97,10 @@ class ProxyTryout:
         )
 
     def _for_writes(self, ports: list[_Port]) -> list[_Port]:
-        """A port that only sometimes meets the leader is for reads, unless nothing else writes."""
+        """Return the ports of proxies that are meant for writes.
+
+        A port that only sometimes meets the leader is for reads, unless nothing else writes.
+        """
         neighbours = self._neighbours
         reliable = [port for port in ports if not port.error]
         others = set(neighbours.names) - {port.service for port in ports}

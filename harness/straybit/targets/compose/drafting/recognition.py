@@ -70,7 +70,10 @@ def recognise_nodes(services: ComposeServices) -> dict[str, KnownNode]:
 def _choose_role(
     services: ComposeServices, name: str, candidates: Sequence[RoleMatch]
 ) -> KnownNode | None:
-    """Return None if the store answers, but runs in a way that no role describes."""
+    """Return a container as a node with the first role that fits it.
+
+    Return None if the store answers, but runs in a way that no role describes.
+    """
     for candidate in candidates:
         configs = find_configs(services, candidate.store, [name])
         if search_configs(candidate.role.not_in_config, services.login_source(name), configs):

@@ -24,7 +24,7 @@ MAX_NAMED = 3
 
 
 class _Event(Enum):
-    """What it takes to lose data, the most common first."""
+    """An event that can lose data. The most common come first."""
 
     NEW_CONTAINER = "A new container loses data"
     RESTART = "A restart or a crash can empty some data"
@@ -35,7 +35,7 @@ class _Event(Enum):
 
 
 def list_risks(seen: SeenApplication) -> list[str]:
-    """Return a sentence for each, worst first."""
+    """Return a sentence for each risk that `init` has seen in an application, worst first."""
     reasons = defaultdict(list)
     reasons[_Event.NEW_CONTAINER] = [reason for reason, _ in _outside_volumes(seen)]
     for cluster in seen.known:
@@ -111,7 +111,10 @@ def _of_a_pull(seen: SeenApplication) -> Iterator[str]:
 def _of_lost_writes(
     store: KnownStore, lines: Sequence[str], *, fails_over: bool
 ) -> Iterator[Weakness]:
-    """A weakness that no setting prevents is no news about this set-up."""
+    """Yield the weaknesses of a store that can lose writes here, and that have a remedy.
+
+    A weakness that no setting prevents is no news about this set-up.
+    """
     for weakness in store.weaknesses:
         applies = has_process(weakness.process, lines) and (
             fails_over or not weakness.needs_failover

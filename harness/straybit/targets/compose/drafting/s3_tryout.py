@@ -31,12 +31,12 @@ from straybit.targets.compose.evidence.s3_endpoints import endpoint_of
 from straybit.targets.compose.session import Say
 
 REQUEST_TIMEOUT_S = 10.0
-"""The first request through new proxies takes seconds on a busy machine."""
+"""The time limit for a request. The first through new proxies is slow on a busy machine."""
 MAX_REPLY_BYTES = 4_096
 _S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOTALL)
 """The reply of S3 to `GET /` without valid keys: an error, or the list of buckets."""
 _S3_HEADERS = {"Authorization": "AWS straybit:unsigned"}
-"""A server that has several APIs, such as OpenStack Swift, chooses S3 by this header."""
+"""The header by which a server with several APIs, such as OpenStack Swift, chooses S3."""
 _REGION = re.compile(rb"<Region>([\w.-]+)</Region>")
 
 

@@ -23,11 +23,13 @@ from straybit.targets.compose.network.traffic import link_ends
 
 
 class MayWriteError(Exception):
-    """A GET has caused something other than reads."""
+    """Raised when a GET has caused something other than reads."""
 
 
 class StoreUse:
-    """Collects the kinds of request that can be required. A store goes by its first node.
+    """Collects the kinds of request that each service can be required to send to its stores.
+
+    A store goes by its first node. A store goes by its first node.
 
     Methods raise BackendError and ProxyError.
     """
@@ -52,7 +54,7 @@ class StoreUse:
         self._busy: set[str] = set()
 
     def record(self) -> None:
-        """Also record the links that were unused so far."""
+        """Start recording the links of these services that were unused so far."""
         for link, proxy in self._links.server.proxies().items():
             if link_ends(link)[0] in self._names and not proxy.toxics:
                 self._links.observe(link)
@@ -72,7 +74,7 @@ class StoreUse:
     def _common(
         self, name: str, store: str, periods: Sequence[Period], *, is_own: bool
     ) -> set[str]:
-        """Return the kinds that have succeeded in each period."""
+        """Return the kinds of request from a service to a store that succeeded in each period."""
         traffic = self._traffic
         log, caller = traffic.read(), traffic.node_of(name)
         proof = self._proofs[name] if is_own else RequestProof()
@@ -85,7 +87,7 @@ class StoreUse:
     # -- what the services send by themselves ------------------------------------------------------
 
     def watch(self, say: Callable[[str], None], *, silent: Collection[str]) -> None:
-        """Start anew with the kinds that succeed in each of two periods.
+        """Watch for two periods, and keep only the kinds of request that succeed in both.
 
         The second one ends once it has had all the kinds of the first, and nobody may be late.
         A library pings by itself, so that only counts as the effect of a check.
@@ -128,7 +130,7 @@ class StoreUse:
     # -- what a check causes -----------------------------------------------------------------------
 
     def try_health(self, name: str, health: ContainerHealth) -> None:
-        """Add what the check of its health makes the service itself send."""
+        """Add the kinds of request that a service sends because its health is checked."""
         if not self.has_unreached_store(name):
             return
         health.failure_of(name)  # it may meet a connection that attaching has closed
@@ -163,11 +165,14 @@ class StoreUse:
         return any(self._is_unreached(*pair) for pair in pairs)
 
     def can_see_writes(self, name: str) -> bool:
-        """Among the requests of a busy service, nobody can tell those of a GET."""
+        """Return whether a service's pages can be tried in place, since their writes would show.
+
+        Among the requests of a busy service, nobody can tell those of a GET.
+        """
         return self.has_unreached_store(name) and self._busy.isdisjoint(self.behind(name))
 
     def require_reads(self, name: str, page: Page, since: float) -> None:
-        """Raise MayWriteError if the GET that has just ended has caused anything else."""
+        """Raise MayWriteError if the GET that has just ended has caused anything but reads."""
         LIVE.pause(1.5 * SETTLE_S)
         log = self._traffic.read()
         callers = map(self._traffic.node_of, self.behind(name))
@@ -191,7 +196,7 @@ class StoreUse:
         )
 
     def requests_of(self, name: str) -> dict[str, tuple[str, ...]]:
-        """Return the kinds by store, without those that another one implies."""
+        """Return a service's kinds of request by store, without those that another implies."""
         requests = {}
         for store in self._ways:
             kinds = self._kinds[name, store]
@@ -203,5 +208,5 @@ class StoreUse:
         return requests
 
     def unchecked_stores(self, name: str) -> tuple[str, ...]:
-        """Return those that it is known to use, and that no check has made it use."""
+        """Return the stores that a service may use, and that no check has made it use."""
         return tuple(store for store in self._stores_of(name) if not self._kinds[name, store])

@@ -250,7 +250,7 @@ ORDER = (
     MESSAGE_TEST,
     WRITE_TEST,
 )
-"""The tests of an application come before those of its stores.
+"""The templates in the order of the drafted tests: the application's, then its stores'.
 
 Within each part, the quickest tests and those that fail most often come first.
 A cluster that fails one of the last three may stay damaged.

@@ -145,7 +145,7 @@ class CommandTryout:
 
 
 def _retry(attempt: Callable[[], Errors]) -> Errors:
-    """Repeat an attempt until nothing fails, or the time is up. Return the last errors."""
+    """Repeat an attempt until nothing fails or the time is up, and return the last errors."""
     errors: Errors = {}
 
     def run() -> Iterable[str]:

@@ -76,7 +76,10 @@ TRAFFIC_INTERVAL_S = 0.5
 def watch_application(
     application: Application, say: Say, *, in_place: bool, may_pause: bool = False
 ) -> SeenApplication:
-    """Attach to a copy for a while, or `in_place`. Raises BackendError, ProxyError and TargetError.
+    """Watch a copy of an application, or with `in_place` itself, and return what was seen.
+
+    Raises BackendError, ProxyError and TargetError. Raises BackendError, ProxyError and
+    TargetError.
 
     With `copy: false` in its description, that is always `in_place`.
     """
@@ -160,7 +163,7 @@ def _with_files(seen: SeenApplication, application: Application) -> SeenApplicat
 
 
 class _Watch:
-    """The steps of one look at an application."""
+    """Watches an application once, and tries commands, drivers and pages on it."""
 
     def __init__(
         self,
@@ -273,7 +276,10 @@ class _Watch:
         return self._with_data(seen)
 
     def _with_data(self, seen: SeenApplication) -> SeenApplication:
-        """The survey replaces no container of a store, so those are listed meanwhile."""
+        """Return `seen` with the application's places of data, and its stores' unmounted folders.
+
+        The survey replaces no container of a store, so those are listed meanwhile.
+        """
         services = self._services
         stores = sorted(filter(services.known_store, services.names))
         with ThreadPoolExecutor(1) as background:
@@ -315,7 +321,10 @@ class _Watch:
             self._say("Running your own `traffic`, to see its messages.")
 
     def _watch_traffic(self, *, since: float) -> None:
-        """The proxies have recorded all along, so the time of the tryouts counts."""
+        """Send traffic and watch the links for a few seconds.
+
+        The proxies have recorded all along, so the time of the tryouts counts.
+        """
         nodes = Counter(
             store.name for store in map(self._services.known_store, self._services.names) if store
         )
@@ -348,7 +357,10 @@ class _Watch:
     # -- drivers -----------------------------------------------------------------------------------
 
     def _await_stores(self) -> None:
-        """Only nodes that have found each other show who belongs together."""
+        """Try each store's driver until its nodes show new data.
+
+        Only nodes that have found each other show who belongs together.
+        """
         by_kind = defaultdict(list)
         for service in driven_services(self._matches, self._matches) if self._drafts_stores else ():
             by_kind[self._matches[service].store.kind].append(service)
@@ -367,7 +379,10 @@ class _Watch:
     # -- the other services ------------------------------------------------------------------------
 
     def _with_callers(self, seen: SeenApplication, neighbours: Neighbours) -> SeenApplication:
-        """A service with the user's commands is a node, unless it uses a store."""
+        """Return `seen` with the services that are not nodes tried as `callers`.
+
+        A service with the user's commands is a node, unless it uses a store.
+        """
         description = self._description
         working = [store for store in seen.stores if not store.error]
         nodes = {service for cluster in seen.clusters for service in cluster.services}

@@ -35,7 +35,10 @@ _PROPERTIES = re.compile(r"(?:[&!]\S*\s+|#.*\s+)*")
 
 
 class Document:
-    """A text with one YAML document. An edit returns another one. Both raise PatchError."""
+    """The text of one YAML document. Each edit returns a new `Document`.
+
+    The constructor and the edits raise PatchError.
+    """
 
     def __init__(self, text: str) -> None:
         self.text = text
@@ -110,7 +113,7 @@ class Document:
         return self._choose(texts, path, lambda items: [*items, as_parsed(item)])
 
     def remove(self, path: Path) -> Document:
-        """Remove a key or an item. A list goes with its last item."""
+        """Remove a key or an item. If that is the last item of a list, remove the list."""
         parent, name = path[:-1], path[-1]
         if isinstance(name, int) and len(self.get(parent)) == 1:
             self._find(path)

@@ -1,4 +1,4 @@
-"""New values as YAML."""
+"""Write new values as YAML text."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from straybit.targets.compose.patching.tree import PatchError
 
 @dataclass(frozen=True)
 class Stack:
-    """The `documents` by the names of their files, in compose's order."""
+    """Several compose files in compose's order, as `documents` by their names."""
 
     documents: Mapping[str, Document]
 
@@ -46,7 +46,10 @@ class Stack:
         return next(iter(self.list_values(path)))
 
     def find_last(self, service: str, key: str, *, may_extend: bool = False) -> str:
-        """Like `find_home`, but return the file whose value of `key` counts, if there is one."""
+        """Return the file whose value of a service's `key` counts, or else the service's first.
+
+        Like `find_home`, it raises PatchError unless a change of the key is safe to write.
+        """
         home = self.find_home(service, key, may_extend=may_extend)
         return next(reversed(self.list_values(("services", service, key))), home)
 

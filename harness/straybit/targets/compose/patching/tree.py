@@ -19,11 +19,11 @@ _NULLS = ("", "~", "null", "Null", "NULL")
 
 
 class PatchError(Exception):
-    """A change cannot be written. The message is a clause that says why."""
+    """Raised when a change cannot be written. The message is a clause that says why."""
 
 
 class Kind(Enum):
-    """What a node is."""
+    """The kind of a YAML node."""
 
     SCALAR = auto()
     LIST = auto()
@@ -122,7 +122,10 @@ class _Builder:
 
 
 def _merge(keys: Sequence[Any], values: Sequence[Any]) -> dict[str, Any]:
-    """Return a mapping. Its own keys override the merged ones, and an earlier merge a later one."""
+    """Return a mapping with its `<<` merges resolved.
+
+    Its own keys override the merged ones, and an earlier merge a later one.
+    """
     own = dict(zip(map(str, keys), values, strict=True))
     merged = own.pop(_MERGE_KEY, [])
     for other in merged if isinstance(merged, list) else [merged]:

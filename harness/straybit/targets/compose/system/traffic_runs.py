@@ -79,7 +79,7 @@ class TrafficRuns:
         self._state = StateReader(services)
         self._status = _TrafficStatus()
         self._resetting = threading.Lock()
-        """Held from a reset to the end of its traffic, since the state may differ in between."""
+        """A lock held from a reset to the end of its traffic, while the state may differ."""
 
     # -- what the latest runs have shown -----------------------------------------------------------
 
