@@ -61,7 +61,7 @@ class ServiceFacts:
 
     @property
     def has_image(self) -> bool:
-        """Whether the engine has its image, which the copy must then neither pull nor build."""
+        """Whether the engine has the service's image, which the copy then never pulls or builds."""
         return bool(self.container_names or self.image_config)
 
 

@@ -134,7 +134,7 @@ class PageChoice:
         is_way_in: bool,
         earlier: Collection[Visit] = (),
     ) -> list[Visit]:
-        """Take the front page, one with content, and those that reach a store as no other does."""
+        """Choose the front page, one with content, and those that cause new store requests."""
         chosen: list[Visit] = []
         refusals: list[Visit] = []
         visits = search.walk()
