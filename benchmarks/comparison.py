@@ -1,4 +1,4 @@
-"""The table of real stores in docs/results/clusters.md, from the reports that matrix.py keeps.
+"""The table of real stores in benchmarks/comparison.md, from the reports that matrix.py keeps.
 
 Run this alone to write the table again after a change of its words.
 If a report is incomplete, or a row has none, the page stays as it is.
@@ -36,7 +36,7 @@ from straybit.outcome import Outcome
 from straybit.report.write import load_result
 
 ROOT = Path(__file__).resolve().parents[1]
-PAGE = ROOT / "docs/results/clusters.md"
+PAGE = ROOT / "benchmarks/comparison.md"
 REPORTS = ROOT / "straybit-out/stores"
 STORES = {
     key: row

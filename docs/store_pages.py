@@ -1,27 +1,22 @@
 """The generated blocks of the pages in docs/stores. `python docs/tables.py` fills them in.
 
 A page is named after its store's folder, and so are its blocks, such as `redis-settings`.
-They come from the store's `facts.toml`, its driver's settings, and its rows in the comparison.
+They come from the store's `facts.toml`, and from its driver's settings.
 """
 
 import re
-import tomllib
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 from msgspec import inspect
 
-from straybit.chaos.workload.connections.connection import Kind
 from straybit.stores.catalog import driver_for
 from straybit.stores.facts import FailoverMode, KnownStore, Weakness
 from straybit.stores.settings import StoreSettings
-from straybit.targets.compose.drafting import templates
 
 ROOT = Path(__file__).parents[1]
-COMPARISON = ROOT / "docs/results/clusters.md"
 STORES = {
     file.parent.name: msgspec.toml.decode(file.read_text(), type=KnownStore)
     for file in sorted(ROOT.glob("harness/straybit/stores/*/facts.toml"))
@@ -36,24 +31,9 @@ FAILOVER_NAMES = {
 """Words for each of a store's `failovers`, if the number of nodes does not say enough."""
 PLACE = re.compile(r"\$\{(?P<source>argument|file):(?:(?P<file>[^:]+):)?(?P<name>[^:]+)\}")
 OFFLINE = """
-If straybit [works in place](../reference/in-place.md) on containers that you have started, \
-set {variables}, or the store may call an outside host.
+If straybit [works in place](../reference/copy.md#working-in-place) \
+on containers that you have started, set {variables}, or the store may call an outside host.
 """
-EMPTY_CELLS = {"no S3", "no SQL", "not for brokers", "no usual command", "not known"}
-"""A row of results is left out if it has only these."""
-
-
-class DraftedTest(NamedTuple):
-    """A template of `init`, and what its test does on one store."""
-
-    template: str
-    fault: str
-    needs: str = ""
-
-    @property
-    def name(self) -> str:
-        """The name of the template's first test, as a report prints it."""
-        return re.findall(r"def test_(\w+)", self.template)[0].replace("_", " ")
 
 
 def table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> str:
@@ -156,115 +136,21 @@ def name_failovers(folder: str) -> Iterator[tuple[str, FailoverMode]]:
     return zip(FAILOVER_NAMES.get(folder, by_count), store.failovers, strict=True)
 
 
-def find_outage_tests(store: KnownStore, kinds: Iterable[Kind]) -> Iterator[DraftedTest]:
-    """Yield the tests that take nodes away."""
-    kill = "`Kill`, during transactions" if Kind.TRANSACTION in kinds else "`Kill`"
-    has_keys = Kind.PUT in kinds or store.s3_keys is not None
-    cut = "`Isolate`, during overwrites and deletes" if has_keys else "`Isolate`"
-    if store.is_linearizable:
-        cut += ", which must be linearizable"
-    if has_keys:
-        kill += "; on a single server, with overwrites and deletes"
-    roll_needs = "several nodes, or no test of a reboot"
-    if Kind.SEND in kinds:
-        roll_needs = "several nodes, a caller, or no test of a reboot"
-
-    yield DraftedTest(templates.KILL_TEST, kill)
-    yield DraftedTest(templates.ROLL_TEST, "`RollingRestart`", roll_needs)
-    yield DraftedTest(templates.STORM_TEST, "`Storm`", "several nodes")
-    if store.failovers:
-        yield DraftedTest(templates.FAILOVER_TEST, cut, "a failover")
-        yield DraftedTest(templates.PARTITION_TEST, cut, "several nodes, and no failover")
-    else:
-        yield DraftedTest(templates.PARTITION_TEST, cut, "several nodes")
-    # Only a program beside the store, such as Patroni, keeps its lease in another store.
-    if any(failover.lease_s and failover.process for failover in store.failovers):
-        needs = "a failover through etcd or Consul"
-        yield DraftedTest(templates.COORDINATOR_TEST, "`Kill`", needs)
-    if store.full_copy and not store.full_copy.refusal:
-        needs = f"{store.full_copy.min_nodes} nodes, and a short log"
-        yield DraftedTest(templates.FULL_COPY_TEST, "`Kill`, and `outrun_log`", needs)
-
-
-def find_damage_tests(store: KnownStore) -> Iterator[DraftedTest]:
-    """Yield the tests that damage messages and data."""
-    if store.s3_keys is not None:
-        yield DraftedTest(templates.MD5_TEST, "`FaultyBalancer` or `BitFlip`")
-    if store.message_check:
-        yield DraftedTest(templates.CRC_TEST, "`BitFlip`", "gossip with a CRC")
-    if store.backup:
-        yield DraftedTest(templates.BACKUP_TESTS, "`Disaster`, also interrupted", "`backups`")
-
-    files = [files for role in store.roles for files in role.files]
-    if not files:
-        yield DraftedTest(templates.MESSAGE_TEST, "`BitFlip`", "gossip without a CRC")
-        return
-    paths = code(kind.path for kind in files if kind.path)
-    has_all_paths = all(kind.path for kind in files)
-    rot = f"`BitRot` in {paths}" if has_all_paths else "`BitRot`"
-    yield DraftedTest(templates.ROT_TEST, rot)
-    yield DraftedTest(templates.POWER_TEST, "`PowerLoss`", "no test of a reboot")
-    yield DraftedTest(templates.DOWN_TEST, "`DownAndUp` of the store", "no test of a reboot")
-    yield DraftedTest(templates.WRITE_TEST, "`BitFlip`", "several nodes with data")
-
-
-def find_application_tests() -> Iterator[DraftedTest]:
-    """Yield the tests that hit a store together with all other services."""
-    needs = "a copy with a caller or a `restart` policy"
-    yield DraftedTest(templates.NEXT_UPDATE_TEST, "the next `up`", needs)
-    yield DraftedTest(templates.KILLED_UPDATE_TEST, "the same, with its migration killed", needs)
-    yield DraftedTest(templates.REBOOT_WITH_STORES_TEST, "`Reboot`", needs)
-    yield DraftedTest(templates.ORDERLY_REBOOT_TEST, "`OrderlyReboot`", needs)
-    yield DraftedTest(templates.WHOLE_DOWN_TEST, "`DownAndUp` of all services", needs)
-
-
-def find_tests(folder: str) -> list[DraftedTest]:
-    """Return the tests that `init` can draft for a store, in the order of the draft."""
-    store = STORES[folder]
-    kinds = driver_for(store.kind).kinds if store.kind else ()
-    found = [*find_outage_tests(store, kinds), *find_damage_tests(store), *find_application_tests()]
-    return sorted(found, key=lambda test: templates.ORDER.index(test.template))
-
-
 def tests(folder: str) -> str:
-    """Return the drafted tests, and their budget for a recovery."""
-    rows = ((test.name, test.fault, test.needs) for test in find_tests(folder))
+    """Return the budget for a recovery, the failovers, and the files that get bit rot."""
     budget_s = STORES[folder].recovery_budget_s
     lines = [f"The drafted budget for a recovery is {budget_s} s."]
     for name, mode in name_failovers(folder):
         longer = f", and then allows {mode.recovery_budget_s} s"
         ending = longer if mode.recovery_budget_s > budget_s else ""
         lines.append(f"`init` expects a failover {name}{ending}.")
-    return table(("test", "fault", "needs"), rows) + "\n" + "\n".join(lines) + "\n"
+    paths = [files.path for role in STORES[folder].roles for files in role.files]
+    if paths and all(paths):
+        lines.append(f"Bit rot is tested in {code(paths)}.")
+    return "".join(f"{line}\n" for line in lines)
 
 
-# -- results and remedies --------------------------------------------------------------------------
-
-
-def read_comparison() -> list[list[str]]:
-    """Return the cells of the table of stores, with its head first."""
-    block = COMPARISON.read_text().partition("<!-- stores -->\n")[2].partition("<!-- /")[0]
-    head, _, *rows = (line[2:-2].split(" | ") for line in block.splitlines())
-    return [head, *rows]
-
-
-def rows_file(folder: str) -> Path:
-    """Return the file that names a store's rows in the comparison. It may not exist."""
-    return ROOT / "tests/stores" / folder / "rows.toml"
-
-
-def results(folder: str) -> str:
-    """Return a store's rows of the comparison, as one column each."""
-    head, *rows = read_comparison()
-    columns = []
-    for setup in tomllib.loads(rows_file(folder).read_text()).values():
-        title = rf"{re.escape(setup['name'])} \S+: {re.escape(setup['settings'])}"
-        columns += [row for row in rows if re.fullmatch(title, row[0])]
-
-    labels = ["measured with straybit" if label == "straybit" else label for label in head]
-    titles, *lines = zip(labels, *columns, strict=True)
-    text = table(titles, (line for line in lines if not EMPTY_CELLS.issuperset(line[1:])))
-    return re.sub(r"\[([^]]+)\]\(#[\w-]+\)", r"\1", text)  # links within the comparison's page
+# -- remedies --------------------------------------------------------------------------------------
 
 
 def describe_condition(weakness: Weakness) -> str:
@@ -325,7 +211,6 @@ def blocks() -> dict[str, Callable[[], str]]:
             logins: any(find_places(store)),
             settings: store.kind,
             tests: True,
-            results: rows_file(folder).exists(),
             remedies: store.weaknesses,
         }
         for make in filter(has_block.get, has_block):

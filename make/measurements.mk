@@ -1,4 +1,4 @@
-# The commands behind the figures in docs/results.
+# The commands behind the figures in docs/results and benchmarks/README.md.
 SEEDS ?= 20
 TWICE_FOR ?=
 AGREE ?= sim,process
@@ -8,13 +8,13 @@ LANES ?= 2
 ### Measurements
 .PHONY: public-images products updates compare-stores findings remedies applications clients systems real-maps false-alarms recall verdicts agree census july-24
 .PHONY: bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
-compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md, row by row; STORE names the rows; run it under .ci/engine
+compare-stores: $(VENV)/.dev ## write the table of real stores in benchmarks/comparison.md, row by row; STORE names the rows; run it under .ci/engine
 	$(BIN)/python benchmarks/matrix.py $(STORE)
 
-products: image $(VENV)/.dev ## write the table of real products in docs/results/products.md; PRODUCTS names the rows; run it under .ci/engine
+products: image $(VENV)/.dev ## write the table of real products in docs/results/findings.md; PRODUCTS names the rows; run it under .ci/engine
 	$(BIN)/python benchmarks/products/measure.py $(PRODUCTS)
 
-updates: image $(VENV)/.dev ## write the table of real updates in docs/results/updates.md; PRODUCTS names the rows; run it under .ci/engine
+updates: image $(VENV)/.dev ## write the table of real updates in docs/results/findings.md; PRODUCTS names the rows; run it under .ci/engine
 	$(STRAYBIT_INSTALL) uv
 	$(BIN)/python benchmarks/products/measure_updates.py $(PRODUCTS)
 
@@ -23,7 +23,7 @@ PUBLIC_TESTS := $(PUBLIC_STORES:%=tests/stores/%/test_live.py) $(if $(filter pos
 public-images: image $(VENV)/.dev ## run the quickstart and the stores' live tests on the public images; STORE chooses; needs a Docker engine with a registry
 	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_PUBLIC_IMAGES=1 $(PYTEST) $(PUBLIC_TESTS) $(PYTEST_ARGS)
 
-findings: $(VENV)/.dev ## repeat the other results of docs/results on real stores; PYTEST_ARGS="-k NAME" picks some; run it under .ci/engine
+findings: $(VENV)/.dev ## repeat other findings in real stores; PYTEST_ARGS="-k NAME" picks some; run it under .ci/engine
 	$(BIN)/pytest benchmarks/findings $(PYTEST_ARGS)
 
 # The next six run the tests that tests/stages.toml gives to measurements.

@@ -1,4 +1,4 @@
-"""Repeat the results in docs/results that are about other people's software: `make findings`.
+"""Repeat findings in other people's stores: `make findings`.
 
 A failure means that a result did not show this time, and need not be a defect of straybit.
 """

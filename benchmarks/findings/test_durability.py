@@ -61,7 +61,7 @@ def test_garage_loses_nothing_with_fsync(project, monkeypatch):
 
 @pytest.mark.parametrize("store", ["seaweedfs", "minio"])
 def test_an_object_store_loses_acknowledged_objects(project, store):
-    """It loses none if its disk is synced first. Its page in docs/stores describes the loss."""
+    """It loses none if its disk is synced first."""
     project.compose_file.write_text(with_images((SERVERS / f"{store}.yaml").read_text()))
     with cluster_in(project, budget_s=20) as cluster:
         cluster.trial(PowerLoss("store", control=True)).play(watch_s=2)

@@ -1,4 +1,4 @@
-"""The known anomalies of Garage and MinIO. Their pages in docs/stores describe them."""
+"""The known anomalies of Garage and MinIO."""
 
 import re
 import sys

@@ -1,4 +1,4 @@
-"""Run the drafted suite on real products, and write their table in docs/results/products.md.
+"""Run the drafted suite on real products, and write their table in docs/results/findings.md.
 
 `make products` runs this. It expects no verdict: the table shows whatever a product did.
 Each run has one suite as drafted, and one with `write` and `read`. It keeps what they have printed,

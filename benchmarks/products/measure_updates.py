@@ -1,4 +1,4 @@
-"""Rehearse real updates of real products, and write their table in docs/results/updates.md.
+"""Rehearse real updates of real products, and write their table in docs/results/findings.md.
 
 `make updates` runs this. It expects no verdict: the table shows whatever straybit said, beside
 what the product showed after a plain `up`. The output and the reports stay in straybit-out/updates.

@@ -1,4 +1,4 @@
-"""The table in docs/results/products.md, from the reports that measure.py keeps.
+"""The table in docs/results/findings.md, from the reports that measure.py keeps.
 
 Run this alone to write the table again from those reports.
 """
@@ -16,7 +16,7 @@ from straybit.journal.records import SuiteTest
 from straybit.journal.suite import FAILED, PASSED, SKIPPED
 from straybit.report.write import load_result
 
-PAGE = ROOT / "docs/results/products.md"
+PAGE = ROOT / "docs/results/findings.md"
 REPORTS = ROOT / "straybit-out/products"
 TABLE = re.compile(r"(?<=<!-- products -->\n).*(?=<!-- /products -->)", re.DOTALL)
 

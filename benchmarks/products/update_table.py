@@ -1,4 +1,4 @@
-"""The table in docs/results/updates.md, with one row for each measured update."""
+"""The table in docs/results/findings.md, with one row for each measured update."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from update_recipes import Recipe
 
 from straybit.journal.records import SuiteTest
 
-PAGE = ROOT / "docs/results/updates.md"
+PAGE = ROOT / "docs/results/findings.md"
 TABLE = re.compile(r"(?<=<!-- updates -->\n).*(?=<!-- /updates -->)", re.DOTALL)
 COLUMNS = (
     "update",

@@ -114,7 +114,7 @@ def telling_finding(pair: Pair, affected: list[Verdict], fixed: list[Verdict]) -
 
 
 def table_row(name: str, pair: Pair, finding: Verdict | None) -> str:
-    """Return a row of the table in docs/results/recall.md."""
+    """Return a pair's result as a row of a Markdown table."""
     fix = pair.setting or pair.fixed.replace("==", "@").rpartition("@")[2]
     cells = [f"[{name}]({pair.report})", f"`{pair.affected}`", fix]
     if finding is None:

@@ -1,4 +1,4 @@
-"""Three things that Garage 2.2.0 survives, and a hole. docs/stores/garage.md describes it."""
+"""Three things that Garage 2.2.0 survives, and a hole. See docs/results/findings.md."""
 
 from straybit import BitRot, FaultyBalancer, Kill
 

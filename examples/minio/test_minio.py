@@ -1,4 +1,4 @@
-"""A storm with its defaults. It usually fails; docs/stores/minio.md says how."""
+"""A storm with its defaults. It usually fails; docs/results/findings.md has a cause."""
 
 from straybit import Storm
 

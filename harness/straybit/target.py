@@ -4,7 +4,7 @@ Write a `Target` that starts your system, and a `System` that answers questions 
 Only `steady` and `drive` are required. Every other method has a default that reports nothing:
 without `state` no trial can end SPREAD,
 and without `notices` only clients and errors in logs detect anything.
-docs/guides/targets.md builds one step by step.
+docs/reference/api.md builds one step by step.
 """
 
 from __future__ import annotations

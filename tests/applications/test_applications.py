@@ -1,4 +1,4 @@
-"""`straybit follow`, without settings, on the real applications of docs/results/applications.md."""
+"""`straybit follow`, without settings, on real applications."""
 
 import json
 import os

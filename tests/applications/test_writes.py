@@ -1,4 +1,4 @@
-"""The remedy for the commits that Gitea loses in docs/results/products.md."""
+"""The remedy for the commits that Gitea loses in docs/results/findings.md."""
 
 import pytest
 from drafting import run_suite

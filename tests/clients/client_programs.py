@@ -75,7 +75,7 @@ CLIENTS = {
     ),
     "requests, gzip": Client("python/with_gzip.py", "web", "SHOP_URL"),
 }
-"""The clients, by their names in docs/results/applications.md."""
+"""The clients, by their names in README.md."""
 
 
 def installed(path: str) -> str:

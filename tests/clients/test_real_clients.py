@@ -1,4 +1,4 @@
-"""The table of clients in docs/results/applications.md, against real servers and clients."""
+"""The table of clients in README.md, against real servers and clients."""
 
 import json
 import re
@@ -18,7 +18,7 @@ from straybit_faults.wire import Direction
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(300)]
 
-PAGE = Path(__file__).parents[2] / "docs/results/applications.md"
+PAGE = Path(__file__).with_name("README.md")
 STRAYBIT = str(Path(sys.executable).with_name("straybit"))
 SERVER = re.compile(r"127\.0\.0\.1:(\d+)")
 COLUMNS = {Direction.UP: "request", Direction.DOWN: "reply"}
@@ -27,8 +27,7 @@ LARGEST_CHANGE = 0
 
 def read_table():
     """Return the rows of the table by their clients. Each row maps the headings to its cells."""
-    section = PAGE.read_text().partition("\n## Clients\n")[2].partition("\n## ")[0]
-    lines = [line for line in section.splitlines() if line.startswith("| ")]
+    lines = [line for line in PAGE.read_text().splitlines() if line.startswith("| ")]
     headings, *rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines]
     return {row[0]: dict(zip(headings, row, strict=True)) for row in rows}
 

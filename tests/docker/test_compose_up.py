@@ -122,7 +122,7 @@ def test_three_commands_end_in_bad_digest(by_hand):
     """
     commands = re.split(r"(?<!\\)\n", header_commands().strip())
     assert len(commands) == 3
-    assert f"```sh\n{header_commands()}```" in (ROOT / "docs/guides/cluster.md").read_text()
+    assert f"```sh\n{header_commands()}```" in (ROOT / "docs/tutorial/incidents.md").read_text()
     assert "<Code>BadDigest</Code>" in by_hand.output
     download = "curl -s 127.0.0.1:2008/photos/greeting"
     assert "<Code>NoSuchKey</Code>" in by_hand.shell(download).stdout

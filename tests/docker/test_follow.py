@@ -178,9 +178,8 @@ def test_the_example_has_the_answer_of_the_documentation(shop, tmp_path):
     options = ["--file", "trials.yaml", "--out", str(tmp_path)]
     output, errors = follow(os.environ, *options, folder=shop).communicate(timeout=300)
     docs = HERE.parents[1] / "docs"
-    assert output.startswith(
-        re.search("```text\n(.*?)```", (docs / "applications/follow.md").read_text(), re.DOTALL)[1]
-    ), errors
+    section = (docs / "applications/disrupt.md").read_text().partition("\n## Follow a value\n")[2]
+    assert output.startswith(re.search("```text\n(.*?)```", section, re.DOTALL)[1]), errors
     assert (tmp_path / "way.svg").read_text() == (docs / "applications/follow.svg").read_text()
 
 

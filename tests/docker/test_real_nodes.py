@@ -18,7 +18,8 @@ from straybit.targets.reference.clusters import Clusters
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "real-cluster"
-TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial" / "first-suite.md"
+TUTORIAL = Path(__file__).parents[2] / "docs" / "guides" / "chaos.md"
+RECIPE = EXAMPLE.parent / "github-own-nodes.yml"
 NOT_PASSED = (TrialFailed, InvalidTrial)
 """On a busy machine, a missed time limit has no verdict."""
 
@@ -116,7 +117,7 @@ def test_init_writes_a_suite_that_passes(project, straybit, monkeypatch):
     suite = project / "chaos-tests" / "test_chaos.py"
     suite.write_text(suite.read_text().replace(function, function + line))
 
-    job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
+    job = re.search(r"- run: (timeout .* pytest .*)", RECIPE.read_text())[1]
     monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:rerunfailures")
     words = ["sh", "-c", job]
     done = subprocess.run(words, cwd=project, capture_output=True, text=True, check=False)

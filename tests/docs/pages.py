@@ -10,7 +10,14 @@ from markdown_it.token import Token
 
 ROOT = Path(__file__).parents[2]
 MANUAL = sorted((ROOT / "docs").rglob("*.md"))
-FOR_CONTRIBUTORS = ("harness/*.md", "nodes/*.md", "benchmarks/README.md")
+FOR_CONTRIBUTORS = (
+    "harness/*.md",
+    "nodes/*.md",
+    "benchmarks/*.md",
+    "benchmarks/*/README.md",
+    "examples/*/README.md",
+    "tests/*/README.md",
+)
 PAGES = sorted(
     [*MANUAL, *(page for pattern in ("*.md", *FOR_CONTRIBUTORS) for page in ROOT.glob(pattern))]
 )

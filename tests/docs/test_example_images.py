@@ -22,4 +22,4 @@ def test_the_readme_names_the_redis_that_was_measured():
     """The table of stores has a loss in a partition for that version."""
     version = re.search(r"Redis ([\d.]+) with Sentinel", (ROOT / "README.md").read_text())[1]
     row = rf"\| Redis {re.escape(version)}\.\d+: [^|]*Sentinel \|.*partition: \*\*loses "
-    assert re.search(row, (ROOT / "docs/results/clusters.md").read_text())
+    assert re.search(row, (ROOT / "benchmarks/comparison.md").read_text())

@@ -68,9 +68,6 @@ and how tests run them from another folder without changing the environment.
 SHORTER = {
     # it never recovers
     "late_news.py --defences none": "late_news.py --defences none --budget recovered=1s",
-    (
-        "test_photos.py --straybit-check --straybit-flips=50"
-    ): "test_photos.py --straybit-check --straybit-flips=20",
 }
 """Commands that print the same in less time."""
 
@@ -130,14 +127,15 @@ def test_the_readme_shows_drafted_tests():
 def test_the_chaos_tests_on_a_page_are_those_of_the_suite(page):
     """The pages show tests of examples/chaos, which CI runs in containers.
 
-    Only the section on other faults goes beyond that suite.
+    Only the sections on other faults and on real nodes go beyond that suite.
     """
+    beyond_the_suite = {"Other faults", "Your own nodes"}
     suite = "".join(path.read_text() for path in (ROOT / "examples" / "chaos").glob("test_*.py"))
     code = "".join(
         block.code
         for heading, blocks in sections(page).items()
         for block in blocks
-        if block.language == "python" and block.runs and heading != "Other faults"
+        if block.language == "python" and block.runs and heading not in beyond_the_suite
     )
     tests = re.findall(r"^def test_.*\n(?: .*\n)+", code, re.MULTILINE)
     assert len(tests) >= 2
@@ -146,7 +144,7 @@ def test_the_chaos_tests_on_a_page_are_those_of_the_suite(page):
 
 def test_the_tests_on_real_nodes_are_those_of_the_example():
     """CI runs that example with `make chaos-real`."""
-    shown = sections(ROOT / "docs/guides/own-nodes.md")["Try it"][0].code
+    shown = sections(ROOT / "docs/guides/chaos.md")["Your own nodes"][0].code
     assert shown in (ROOT / "examples" / "real-cluster" / "test_real_cluster.py").read_text()
 
 
@@ -158,7 +156,7 @@ def test_the_test_of_a_failover_is_that_of_the_example():
 
 def test_the_test_of_bit_rot_is_that_of_the_example():
     """CI runs that example with `make chaos-garage`."""
-    shown = sections(ROOT / "docs/guides/bit-rot.md")["Try it"][0].code
+    shown = sections(ROOT / "docs/guides/disks.md")["Bit rot"][0].code
     assert shown in (ROOT / "examples" / "garage" / "test_garage.py").read_text()
 
 

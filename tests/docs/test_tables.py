@@ -12,7 +12,6 @@ from straybit.apps.disrupt.faults import CallFault
 from straybit.apps.disrupt.results import OrderVerdict
 from straybit.chaos.checkers.table import CHECKERS
 from straybit.outcome import Outcome
-from straybit.targets.compose.drafting import templates
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.whole import Whole
 from straybit_faults.wires.registry import GROUP
@@ -36,14 +35,11 @@ def test_each_table_is_on_a_page(name):
     assert sum(f"<!-- {name} -->" in page.read_text() for page in PAGES) == 1
 
 
-def first_cells(page):
-    """Return the names in the first column of a page's tables."""
-    return set(re.findall(r"^\| `([\w-]+)` \|", (DOCS / page).read_text(), re.MULTILINE))
-
-
 def test_every_wire_is_listed():
-    """docs/reference/wires.md has a row for each installed wire, and for no other."""
-    assert first_cells("reference/wires.md") == entry_points(group=GROUP).names
+    """docs/reference/faults.md has a row for each installed wire, and for no other."""
+    section = (DOCS / "reference/faults.md").read_text().partition("\n## Protocols\n")[2]
+    listed = re.findall(r"^\| `([\w-]+)` \|", section.partition("\n#")[0], re.MULTILINE)
+    assert set(listed) == entry_points(group=GROUP).names
 
 
 def test_every_fault_of_disrupt_is_listed():
@@ -118,22 +114,3 @@ def test_a_store_has_its_blocks_on_its_own_page(folder):
     blocks = [name for name in TABLES["TABLES"] if name.startswith(f"{folder}-")]
     assert re.findall(r"<!-- /([\w-]+) -->", page) == blocks
     assert f"{folder}.md" in links(DOCS / "stores/overview.md")
-
-
-@pytest.mark.parametrize("folder", STORE_PAGES["STORES"])
-def test_a_store_lists_the_drafted_tests_that_ran_on_it(folder):
-    """The recordings of a store show which tests `init` has really drafted for it."""
-    recordings = (ROOT / "tests/stores" / folder / "histories").rglob("*.txt")
-    ran = {path.stem.replace("_", " ") for path in recordings}
-    drafted = {STORE_PAGES["DraftedTest"](template, "").name for template in templates.ORDER}
-    listed = {test.name for test in STORE_PAGES["find_tests"](folder)}
-    assert ran & drafted
-    assert ran & drafted <= listed
-
-
-def test_each_row_of_the_comparison_is_on_the_page_of_a_store():
-    """A row whose name or settings differ from those in rows.toml would be on none."""
-    pages = "".join(path.read_text() for path in (DOCS / "stores").glob("*.md"))
-    _, *rows = STORE_PAGES["read_comparison"]()
-    assert rows
-    assert [title for title, *_ in rows if pages.count(f"| {title} |") != 1] == []

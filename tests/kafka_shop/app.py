@@ -1,4 +1,4 @@
-"""`app.py web|worker`: a shop whose orders go through Kafka into PostgreSQL; see docs/applications/kafka.md."""
+"""`app.py web|worker`: a shop whose orders go through Kafka into PostgreSQL; see docs/applications/disrupt.md."""
 
 import json
 import os

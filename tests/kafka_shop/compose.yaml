@@ -1,4 +1,4 @@
-# docs/applications/kafka.md explains the variables.
+# docs/applications/disrupt.md explains the variables.
 x-app: &app
   image: python:3.12-slim
   environment:

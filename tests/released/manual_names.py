@@ -62,13 +62,16 @@ def exists(name: str) -> bool:
 def in_manual() -> set[str]:
     """Return the names of today's code that the manual shows."""
     pages = [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.py")]
-    texts = {page: page.read_text() for page in pages if page.parent.name != "contributing"}
+    texts = {page: page.read_text() for page in pages}
     words = set(re.findall(r"[\w-]+", " ".join(texts.values())))
 
     names = {f"python {path}" for path in _api_reference(texts[ROOT / "docs/reference/api.md"])}
     for page, text in texts.items():
-        code = text if page.suffix == ".py" else "\n".join(CODE.findall(text))
-        names.update(f"python {path}" for path in _used_by(text, set(re.findall(r"\w+", code))))
+        # A page has many topics, so a word only counts for the imports of its own section.
+        for part in text.split("\n## "):
+            code = part if page.suffix == ".py" else "\n".join(CODE.findall(part))
+            used = _used_by(part, set(re.findall(r"\w+", code)))
+            names.update(f"python {path}" for path in used)
     for name in _other_names():
         # The manual has the help of every command.
         if name.startswith("command ") or name.split()[-1] in words:

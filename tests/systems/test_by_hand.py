@@ -1,4 +1,4 @@
-"""The findings that docs/results/systems.md repeats without straybit."""
+"""The findings that examples/by_hand/README.md repeats without straybit."""
 
 import re
 import shutil
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.fetched
 ROOT = Path(__file__).parents[2]
 ROWS = re.findall(
     r"^\| .* \| `(bash .*)` \| `(.*)` \|$",
-    (ROOT / "docs/results/systems.md").read_text(),
+    (ROOT / "examples/by_hand/README.md").read_text(),
     re.MULTILINE,
 )
 ISOLATED = (

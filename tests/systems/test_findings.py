@@ -1,6 +1,6 @@
 """A short form of each system's check, with real servers.
 
-It fails if a finding of docs/results/systems.md disappears.
+It fails if a known finding disappears.
 """
 
 import json
@@ -85,13 +85,11 @@ FINDINGS = {
 
 @pytest.mark.parametrize("system", FINDINGS)
 def test_the_findings_are_still_there(system):
-    """These fields have the documented outcomes, and trials without a flip have no effect."""
+    """These fields have the known outcomes, and trials without a flip have no effect."""
     version, fields = FINDINGS[system]
     ended = check(system, "--bits=1", *(f"--field={name}" for name in fields))
     result = result_of(ended)
-    assert ended.stdout.startswith(version), (
-        "measure docs/results/systems.md again with this version"
-    )
+    assert ended.stdout.startswith(version), "measure FINDINGS again with this version"
     assert {f"{row[0]}/{row[1]}": row[2] for row in result["tables"][0]["rows"]} == fields
     assert {one["outcome"] for one in result["trials"] if one["kind"] == "control"} == {"MASKED"}
     assert "were not seen" not in ended.stdout

@@ -61,7 +61,7 @@ def refuse_shared_application(item: pytest.Item, target: object) -> None:
         "application, and break each other's trials. To test copies of it, remove `copy: false` "
         "from x-straybit. Or run with -n 0, or split the suite over CI jobs with "
         "pytest-split (--splits 3 --group 1), and merge their folders with "
-        "`straybit report`. See docs/reference/side-by-side.md."
+        "`straybit report`. See docs/reference/copy.md."
     )
     item.stash[_REFUSAL] = item.session.shouldstop = message
     pytest.fail(message, pytrace=False)

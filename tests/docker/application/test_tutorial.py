@@ -132,5 +132,5 @@ def test_the_reboot_goes_from_red_to_green_in_ci(example):
     example.run("docker compose down --volumes --timeout=0")  # a runner has no data
     with example.description.open("a") as description:
         description.write(blocks_of(CI, "yaml")[0])
-    assert_shown(follow(example, *blocks_of(CI, "sh"), test=REBOOT), green)
+    assert_shown(follow(example, blocks_of(CI, "sh")[0], test=REBOOT), green)
     assert (example.folder / "straybit-out/chaos/summary.md").exists()

@@ -427,7 +427,7 @@ RESTART = "kill1 start1 1>2 1>3 kill2 start2 2>3 2>4 kill3 start3 3>4 3>1 kill4 
     ("flip", "end"), [("gossip-1.load/3", BAD_DAY), ("gossip-3.version/62", RESTART)]
 )
 def test_every_trial_plays_the_same_steps(flip, end):
-    """Trials follow the steps in docs/guides/campaigns.md:
+    """Trials follow the steps in docs/tutorial/incidents.md:
     a bad day if nothing was seen, a restart if damage sticks.
     """
     stage = Told(4)

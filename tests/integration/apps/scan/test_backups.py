@@ -34,7 +34,7 @@ FLIPS = int(os.environ.get("STRAYBIT_FLIPS", "10"))
 STOPS_EARLY = "STRAYBIT_FLIPS" not in os.environ
 """Whether flipping ends as soon as a test has its answer.
 
-The table in docs/results/applications.md needs all flips.
+A measurement needs all flips.
 """
 WRONG = (FlipResult.RETURNED, FlipResult.STORED)
 TEXT = "".join(f"{number} bottles of beer on the wall\n" for number in range(99, 0, -1))

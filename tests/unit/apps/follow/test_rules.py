@@ -36,8 +36,10 @@ def first_hop(play, services=None):
 
 def test_the_manual_lists_the_rules_in_their_order():
     """Users look up the name that a report shows."""
-    page = (Path(__file__).parents[4] / "docs/applications/follow.md").read_text()
-    assert re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE) == [rule.name for rule in RULES]
+    page = (Path(__file__).parents[4] / "docs/applications/disrupt.md").read_text()
+    section = page.partition("\n### Rules of `follow`\n")[2].partition("\n#")[0]
+    listed = re.findall(r"^\| `([a-z-]+)` \|", section, re.MULTILINE)
+    assert listed == [rule.name for rule in RULES]
 
 
 def test_a_hop_that_shows_nothing_gets_few_runs():

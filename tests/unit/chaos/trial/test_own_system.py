@@ -379,7 +379,7 @@ ENDS = {
 
 @pytest.mark.parametrize(("outcome", "reports"), ENDS.items())
 def test_what_a_system_reports_decides_the_outcome(shop, outcome, reports):
-    """What a system reports decides the outcome, as in the table in docs/reference/targets.md."""
+    """What a system reports decides the outcome, as in the table in docs/reference/api.md."""
     state, book = {"till": {"price": 5}, "stock": {"apples": 3}}, shop.backend.proxy.book
 
     def drive(_):
@@ -397,7 +397,7 @@ def test_what_a_system_reports_decides_the_outcome(shop, outcome, reports):
     shop.lost = lambda: reports.get("lost", []) if book else []
     with trial(shop, aftershock=True) as one:
         one.expect_outcome(outcome)
-    assert f"\n| {outcome} | " in (DOCS / "reference/targets.md").read_text()
+    assert f"\n| {outcome} | " in (DOCS / "reference/api.md").read_text()
 
 
 def test_latent_damage_may_show_only_in_what_clients_read(shop):

@@ -74,7 +74,7 @@ class OwnLink:
         `identity` names the message, such as `SET order:*`; `*` stands for any text.
         `ordinal` counts those messages from 0. `reply` flips in the reply instead of the request.
         `message` is the wire's kind of message, if you don't mean the usual one;
-        see docs/reference/wires.md.
+        see docs/reference/faults.md.
         Without `field` and `bit`, the seed decides.
 
         Raises FlipIdError for an impossible flip. Raises InvalidTrial at the end of the block if
