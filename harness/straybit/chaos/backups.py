@@ -68,7 +68,7 @@ class Drill(Examiner, Protocol):
         """
 
     def inspect_folder(self) -> FolderChange | None:
-        """Count the files of the backups, if their folder is known."""
+        """Count the old and the new files in the backup folder, or return None without one."""
 
     def describe_archive(self) -> str:
         """Return what a node says is wrong with the archive of its log, or an empty string."""
@@ -89,7 +89,7 @@ class Drill(Examiner, Protocol):
         """Run the restore commands, and start the nodes. Return a command's error, or ""."""
 
     def await_application(self) -> bool:
-        """Return whether all services work in time."""
+        """Wait for the application, and return whether all services work in time."""
 
     def restart(self) -> None:
         """Stop the stores and the services that use them, start them again, and wait for them."""

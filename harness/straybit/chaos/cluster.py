@@ -342,7 +342,7 @@ class Cluster:
         self._by_hand.restart(name)
 
     def missing_permission(self, *nodes: str | FaultValue) -> str | None:
-        """Return None on a copy, and with `copy: false` why faults of disks are refused."""
+        """Return why faults of disks are refused, as with `copy: false`, or None on a copy."""
         return self._site.disks.missing_permission()
 
     def missing_writes(self, service: str) -> str:

@@ -28,7 +28,7 @@ class StorageControl(Protocol):
         """Make the disk slow or full; without arguments, make it work again."""
 
     def clock(self, offset_s: int) -> Mapping[str, Any]:
-        """Set the clock ahead."""
+        """Set the node's clock ahead by `offset_s` seconds."""
 
 
 class RotAim(msgspec.Struct, frozen=True, repr_omit_defaults=True):
@@ -94,7 +94,7 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def prepare(self) -> None:
-        """Sync the disks, so that only later writes can be lost. Raises FlipIdError, too."""
+        """Sync the disks, so that only later writes can be lost. May also raise FlipIdError."""
 
     @abstractmethod
     def halt(self) -> None:

@@ -84,7 +84,7 @@ class InstrumentedSystem(System):
     """A `System` with extras for trials, such as several probes or a record of damage."""
 
     probe_advice = ""
-    """How to make a fault visible to the probes."""
+    """Advice on how to make a fault visible to the probes."""
     has_tests_own_probe = False
     """Whether the fixture `straybit_steady` has replaced all probes."""
     checksum = DEFAULT_CHECKSUM
@@ -107,7 +107,7 @@ class InstrumentedSystem(System):
         """Prepare for more flips, in a trial that is running already."""
 
     def note_disturbance(self) -> None:
-        """React to the beginning or the end of a fault."""
+        """Note that a fault has begun or ended."""
 
     def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
         """Tell the user if a new trial will do less than it was asked to."""
@@ -140,7 +140,7 @@ class InstrumentedSystem(System):
         return [HealthProbe.of_user(STEADY_PROBE, self.steady)]
 
     def watch_own_data(self) -> Sequence[DataWatch]:
-        """Read what the user has outside the stores, before a trial."""
+        """Read the user's files and SQLite before a trial, and return watches that compare them."""
         return ()
 
     def watch_update(self) -> UpdateWatch | None:

@@ -96,7 +96,7 @@ class MemberChange(Protocol):
         """Prepare the change, before the workload starts. May also raise FlipIdError."""
 
     def perform(self) -> None:
-        """Start or stop the node, and change the target's description."""
+        """Start the node that joins or stop the one that leaves, and update the description."""
 
 
 class Arrival(MemberChange, Protocol):

@@ -20,7 +20,7 @@ import pytest
 from straybit.pytest_plugin.reports import CLUSTER_FIXTURE
 
 PROJECT_VARIABLES = ("COMPOSE_PROJECT_NAME", "DOCKER_HOST", "DOCKER_CONTEXT")
-"""With its own value of one of these, a worker has its own application."""
+"""The variables whose values select an application. With its own, a worker shares none."""
 _TARGET_FIXTURE = "straybit_target"
 _REFUSAL: pytest.StashKey[str] = pytest.StashKey()
 _REFUSED = "straybit_refused"

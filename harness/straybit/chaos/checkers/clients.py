@@ -19,7 +19,7 @@ class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
     driven: tuple[Answer, ...]
     """The answers to the traffic that carried the faults."""
     reread: tuple[Answer, ...]
-    """The answers to reading back, except for those in `inherited`."""
+    """The answers when the written data was read back, except for those in `inherited`."""
     inherited: tuple[Answer, ...]
     """The answers whose damage an earlier trial had already found."""
     is_ambiguous: bool

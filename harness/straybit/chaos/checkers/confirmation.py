@@ -1,4 +1,7 @@
-"""How many good reads in a row outweigh a bad one. A balancer may pick a good copy by luck."""
+"""Work out how many good reads in a row outweigh a bad one.
+
+A balancer may pick a good copy by luck.
+"""
 
 READS_AFTER_CHANGE = 15
 """How many good reads confirm an answer that has changed once.

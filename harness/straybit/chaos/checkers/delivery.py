@@ -61,7 +61,7 @@ def check_delivery(history: TrialHistory, notices: Mapping[int, Sequence[Notice]
 
 
 def find_read_times(history: TrialHistory) -> dict[int, float]:
-    """Return when each message was read under the name in its receipt, by the receipt's `seq`."""
+    """Return the time at which each changed message was read, by its receipt's `seq`."""
     answers = driven_answers(history)
     read_times = {}
     for period in history.faults:

@@ -21,7 +21,7 @@ The first may still belong to a start from before the stores worked.
 
 
 def stores_work_since(history: TrialHistory) -> float:
-    """Return when a fault last ended, or a probe of the stores last failed.
+    """Return the time since which the stores work: a fault's last end, or their last failure.
 
     An earlier success proves nothing: a leader that returns may take writes until it is deposed.
     """

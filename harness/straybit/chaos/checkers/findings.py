@@ -177,7 +177,7 @@ class TrialFindings:
 
     @property
     def _has_never_answered(self) -> bool:
-        """Whether a system without a state has failed all of its own probes since a message."""
+        """Whether every probe since a changed message has failed, in a system without a state."""
         history = self.history
         rounds = history.rounds(TrialStage.RECOVERY)
         if history.compared or history.away or not history.receipts or not rounds:

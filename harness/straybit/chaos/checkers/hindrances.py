@@ -15,9 +15,9 @@ from straybit.chaos.history.problems import Problem, ProblemKind, short_name
 from straybit.chaos.history.records import TrialHistory
 
 NOT_UP = frozenset({ProblemKind.DOWN, ProblemKind.UNHEALTHY})
-"""The problems of a node that has not finished its start. Any other one is a wrong answer."""
+"""The kinds of problem that a node has while it starts. Any other is a wrong answer."""
 MAY_TIME_OUT = frozenset({ProblemKind.FAILED_REQUEST, ProblemKind.UNHEALTHY})
-"""The problems that a slow answer can cause. Data that cannot be read is none of them."""
+"""The kinds of problem that a slow answer can cause. Unreadable data is not among them."""
 MIN_LOST_SHARE = 0.25
 """The share of a wait that load must have taken for the machine to count as busy."""
 SLOW_PROBE_S = 2.0

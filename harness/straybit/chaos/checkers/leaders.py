@@ -22,7 +22,10 @@ In a longer one, it may have lost the lead and won it back.
 
 @dataclass(frozen=True)
 class Handover:
-    """Two nodes that have led the same shard. `overlap_s` is None unless they did so at once."""
+    """A change of a shard's leader from `old` to `new`.
+
+    `overlap_s` is how long both led at once, or None if they did not.
+    """
 
     old: str
     new: str

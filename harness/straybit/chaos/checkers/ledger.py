@@ -24,7 +24,7 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.values import value_of
 
 MIN_EXPIRY_STEPS = 3
-"""How many reads of one node must each lack further writes before that looks like expiry."""
+"""How many times a node must lose further writes before that looks like expiry."""
 MIN_EXPIRED_WRITES = 3
 """How many writes must be lost before their order can suggest expiry.
 
@@ -63,7 +63,10 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     has_lost_oldest: bool = False
     """Whether writes have vanished in the order of their age, as if they had expired."""
     has_fewer_copies: bool = False
-    """Whether fewer nodes show some write than before. A deposed leader may be about to drop it."""
+    """Whether some write is now on fewer nodes than before the fault.
+
+    A deposed leader may be about to drop it.
+    """
     read_through: tuple[str, ...] = ()
     unreadable: dict[str, str] = {}
     """The error of each node whose last read failed."""

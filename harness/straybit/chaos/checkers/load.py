@@ -63,7 +63,7 @@ def _clip(losses: Iterable[LostTime], since: float, until: float) -> list[LostTi
 
 
 def _total_s(losses: list[LostTime]) -> float:
-    """Return the lost seconds. Where losses overlap, only the largest share counts."""
+    """Return the seconds that the machine has lost. Of overlapping losses, the largest counts."""
     waiting = sorted(losses, key=lambda loss: loss.began, reverse=True)
     edges = sorted({edge for loss in losses for edge in (loss.began, loss.ended)})
     active: list[LostTime] = []
@@ -88,7 +88,7 @@ def load_for_waits(history: TrialHistory) -> MachineLoad:
 
 
 def time_left_s(load: MachineLoad, timeout_s: float, *, since: float, at: float) -> float:
-    """Return what is left of a timeout at the time `at`; 0 if it has run out."""
+    """Return how much of a timeout is left at `at`, not counting time lost to the load."""
     elapsed_s = at - since
     left_s = timeout_s - measure_slowdown(load, elapsed_s, since=since).net_s(elapsed_s)
     return left_s if left_s > TOLERANCE_S else 0.0

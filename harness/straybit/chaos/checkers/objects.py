@@ -47,7 +47,7 @@ class _Object:
 
     writes: list[Operation] = field(default_factory=list)
     stores: dict[str, int] = field(default_factory=dict)
-    """The event of the first write to each store."""
+    """The event of this object's first write to each store."""
     known_from: float = math.inf
 
     def add(self, operation: Operation) -> None:

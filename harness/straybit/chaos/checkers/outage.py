@@ -24,7 +24,7 @@ from straybit.chaos.history.operations import DataModel, Operation
 from straybit.chaos.history.records import TrialHistory
 
 PAUSE_S = 1.5
-"""If a node has no write in progress for this long, the workload has paused."""
+"""How long a node may have no write in progress before the workload counts as paused."""
 
 
 class Outage(msgspec.Struct, frozen=True):

@@ -50,7 +50,7 @@ class DatasetHarm:
     predicate: str
     excuse: str = ""
     may_pass: bool = True
-    """Whether a later read may have another result."""
+    """Whether the harm may be temporary, so that a later read could have another result."""
     wipe: Wipe | None = None
     place: Place | None = None
     """The place that held the dataset, if that place does not survive."""

@@ -79,7 +79,7 @@ class StoreLog:
 
     @cached_property
     def due(self) -> dict[str, Operation]:
-        """The writes that have ended in time for the audit."""
+        """The writes that the audit must check, by key: those that ended before its cut-off."""
         if (until := self.layout.owed_until) is None:
             return self.puts
         return {key: put for key, put in self.puts.items() if put.completed < until}
@@ -133,13 +133,16 @@ class StoreLog:
 
     @property
     def listings(self) -> list[Operation]:
-        """The reads that tell how often they showed each key."""
+        """The reads that report how often they showed each key."""
         readings = (reads for by_number in self._reads.values() for reads in by_number.values())
         return [read for reads in readings for read in reads if read.repeats is not None]
 
     @cached_property
     def has_left_baseline(self) -> bool:
-        """Whether anything was read after the first writes, which even a cache must show."""
+        """Whether anything was read after the baseline.
+
+        Until then, even a cache must show every write.
+        """
         readings = (reads for by_number in self._reads.values() for reads in by_number.values())
         return any(reads[0].stage is not TrialStage.BASELINE for reads in readings)
 
@@ -173,7 +176,10 @@ class StoreLog:
 
     @cached_property
     def reads(self) -> list[Reading]:
-        """The readings since the fault began. Their lists of keys are only examples."""
+        """The summary of each reading since the fault began.
+
+        Its lists of keys are only examples.
+        """
         readings = []
         for by_number in self._reads.values():
             view = _NodeView(self)
@@ -195,7 +201,7 @@ class StoreLog:
         return audit
 
     def holdings(self, since: int, stage: TrialStage) -> dict[str, Reading]:
-        """Return what each node has shown since an event, of the writes before that event."""
+        """Return which of the writes before an event each node has shown since that event."""
         keys = [key for key, put in self.promised.items() if put.completed < since]
         holdings = {}
         for node in sorted(self._reads):

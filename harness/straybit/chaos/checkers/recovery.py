@@ -37,9 +37,9 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     at_least_s: float = 0.0
     at_most_s: float | None = None
     since: float | None = None
-    """The time from which `at_most_s` counts."""
+    """The start time for the recovery's upper bound, `at_most_s`."""
     at_least_since: float | None = None
-    """The time from which `at_least_s` counts, if that is not `since`."""
+    """The start time for the recovery's lower bound, `at_least_s`, if that is not `since`."""
     problems: tuple[str, ...] = ()
     """The problems that the system still has."""
     why_vague: str = ""
@@ -49,11 +49,11 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     failures: tuple[Problem, ...] = ()
     """What the probes found: all that is still wrong, or else the last problem."""
     fault: str = ""
-    """The description of the fault, if that ended before the trial's block did."""
+    """The fault that the system recovered from, if it ended before the trial's block did."""
 
     @property
     def broken_since(self) -> float:
-        """The time from which `at_least_s` counts."""
+        """The start time for the recovery's lower bound, `at_least_s`."""
         return (self.since or 0.0) if self.at_least_since is None else self.at_least_since
 
     def meets(self, limit_s: float) -> bool:

@@ -29,7 +29,7 @@ class ReadVerdict(StrEnum):
     WRONG = "wrong"
     """The value was never acknowledged, and cannot come from an unanswered write."""
     LOST = "lost"
-    """There is no object, though a write was acknowledged."""
+    """The read found no value, although a write was acknowledged."""
     ERROR = "error"
 
 

@@ -79,7 +79,7 @@ class Restore:
 
     @cached_property
     def shards(self) -> Sequence[Sequence[Operation]]:
-        """The writes of each shard; none if it is not known which shard has which."""
+        """The writes grouped by shard, or no groups if it is not known which shard has which."""
         layout = self.log.layout
         if layout.is_application:  # its workers may finish them in any order
             return []

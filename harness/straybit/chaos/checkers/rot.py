@@ -50,7 +50,7 @@ class RotFindings:
         return lines
 
     def _is_overdue(self, probes: RotRound) -> bool:
-        """Return whether the node should have caught up before this round."""
+        """Return whether the damaged node's budget to catch up had run out before this round."""
         if probes.unhealthy or self.rot.is_control:
             return False
         load = load_for_waits(self._history)
@@ -125,7 +125,7 @@ class RotFindings:
 
     @property
     def readable_since(self) -> float:
-        """When the node was back, so that reads could lead it to the damage."""
+        """When the damaged node worked again, so that reads could make it meet the damage."""
         healthy = [probes for probes in self.rot.rounds if not probes.unhealthy]
         working = [probes for probes in healthy if not probes.problems]
         return [*working, *healthy, self.latest][0].ended

@@ -27,7 +27,7 @@ class Timing(Enum):
     EXCUSED = auto()
     """The limit was missed, but the load of the machine explains that."""
     UNCLEAR = auto()
-    """The limit lies between the bounds of the recovery."""
+    """The limit lies between the least and the most time that the recovery may have taken."""
 
 
 class RecoveryVerdict(msgspec.Struct, frozen=True):
@@ -45,7 +45,7 @@ class RecoveryVerdict(msgspec.Struct, frozen=True):
 
     @property
     def is_doubt(self) -> bool:
-        """Whether the recovery neither passes nor fails."""
+        """Whether the recovery has no verdict, because of the load or of imprecise bounds."""
         return self.timing in (Timing.EXCUSED, Timing.UNCLEAR)
 
 

@@ -36,7 +36,7 @@ CHURN_SLOWDOWN = 1.4
 Each checkpoint may fill a file of the log. So they get rarer, and the last is after 8 s.
 """
 KILL_SHARES = (0.0, 0.3, 0.6)
-"""When the nodes are killed, as shares of the time that a backup takes. The worst comes first."""
+"""The moments at which nodes are killed, as shares of a backup's duration, worst first."""
 DOWN_S = 5.0
 """How long killed nodes stay down if the backup command keeps retrying."""
 POLL_S = 0.01
@@ -110,7 +110,7 @@ class BackupRun:
         return _GoodBackup(record, dict(self._lags_s))
 
     def _fall_back(self, good: _GoodBackup) -> BackupRecord:
-        """Return an earlier backup, since the latest attempt has failed."""
+        """Return the record of an earlier, good backup, since the latest attempt has failed."""
         self._lags_s = good.lags_s
         return replace(good.record, later_failure=self.failures[-1])
 

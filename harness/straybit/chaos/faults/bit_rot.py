@@ -59,7 +59,7 @@ class _Rot(Fault):
         return [str(self.damage.history.receipt)]
 
     def revert(self) -> None:
-        """Do nothing, because the node has to find the damage."""
+        """Leave the damage in place, because the node has to find it."""
 
 
 def check_arguments(rot: BitRot) -> None:

@@ -1,4 +1,4 @@
-"""What a power failure and a lost disk have in common."""
+"""The base classes of faults that change disks while their nodes are down."""
 
 from __future__ import annotations
 

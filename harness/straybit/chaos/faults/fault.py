@@ -47,7 +47,7 @@ class Fault(ABC):
     is_crash = False
     """Whether `services` lose their memory without warning, so that the moment matters."""
     is_slow_to_apply = False
-    """Whether `services` are down while straybit works on something that would take no time."""
+    """Whether `services` stay down while straybit simulates what would really take no time."""
     is_race = False
     """Whether `services` start together, so that any may exit until its policy starts it again."""
     only_delays = False

@@ -33,7 +33,7 @@ from straybit_faults.wires import find_wire
 MAX_LINKS_LISTED = 12
 """Maximum number of known links to list in an error message."""
 AT_WRITE = ToxicAim("bitflip", (("write", "true"),))
-"""The aim of `BitFlip(link, write=True)`."""
+"""The aim of a flip that changes one of the workload's writes: `BitFlip(link, write=True)`."""
 
 
 @runtime_checkable

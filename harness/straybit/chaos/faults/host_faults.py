@@ -138,7 +138,7 @@ class _OnHost(Fault):
 
 
 class _Setting(_OnHost):
-    """A changed setting of a disk or a clock."""
+    """A fault that changes a setting of a node's disk or clock, and later undoes that."""
 
     def __init__(
         self,
@@ -167,7 +167,7 @@ class _Outage(_OnHost):
     halts = True
     _noun = "outage"
     _partial_failure: type[BackendError] = StillRunningError
-    """The errors after which some nodes may be down, or may have a pending signal."""
+    """The type of error after which some nodes may be down, or have a pending signal."""
 
     def __init__(self, value: HostFault, site: Site) -> None:
         super().__init__(value, site)

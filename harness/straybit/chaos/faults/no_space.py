@@ -24,7 +24,10 @@ from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 
 WRITING_S = 0.5
-"""How long to write at full speed between two looks for a sign, to use up a log's last block."""
+"""How long to write at full speed between two checks for a sign of a full disk.
+
+That uses up the last block of a log.
+"""
 
 
 def find_signs(layout: StoreLayout, log: Sequence[Operation], filled_at: float) -> Iterator[str]:

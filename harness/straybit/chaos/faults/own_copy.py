@@ -20,7 +20,7 @@ from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, key_of
 
 MIN_CUT_S = 3.0
 SLOWDOWN = 3
-"""During the cut, a read may take this many times as long as before."""
+"""How many times as long as before a read may take while the node is cut off."""
 
 
 class CopyEvidence(Enum):

@@ -25,7 +25,10 @@ AFTERMATH_S = 3.0
 """How long the messages of an event may take."""
 REPEAT_AFTER_S = 12.0
 TURN_S = 0.2
-"""The trial's traffic and the workload take turns, so that a flip hits the same one in each run."""
+"""The length of a turn, when the trial's traffic and the workload take turns.
+
+They do so that a flip hits the same one in each run.
+"""
 
 
 class Reconnectable(ABC):

@@ -66,7 +66,7 @@ class _Roll:
 
 
 class _Turn(CleanStop):
-    """The restart of one node, which is only chosen when its time has come."""
+    """One turn of a rolling restart. Its node is only chosen when the turn begins."""
 
     takes_turns = needs_trial = True
 

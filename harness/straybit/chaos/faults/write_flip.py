@@ -29,7 +29,7 @@ from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
 from straybit_faults.receipt import Receipt
 
 _LOG = logging.getLogger("straybit.targets")
-"""pytest prints the warnings of this logger at once."""
+"""The logger for warnings that pytest prints at once."""
 
 SEARCHED_WRITES = 12
 SEARCH_S = 3.0

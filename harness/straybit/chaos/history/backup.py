@@ -1,4 +1,4 @@
-"""One backup, the loss of all data of a store or of the whole application, and the restore."""
+"""The record of a backup, of the loss of all data that follows it, and of the restore."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ OUTRUN = "outrun_log"
 
 
 class LoggedLine(msgspec.Struct, frozen=True):
-    """A part of a line in a node's output."""
+    """An excerpt of a line in a node's log, with its time."""
 
     at: float
     text: str

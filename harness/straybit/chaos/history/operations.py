@@ -21,13 +21,13 @@ class TrialStage(StrEnum):
     BASELINE = "baseline"
     FAULT = "fault"
     INTERLUDE = "interlude"
-    """After one fault has ended, and before the trial's last recovery."""
+    """The stage after one fault has ended, and before the trial's last recovery."""
     RECOVERY = "recovery"
     AFTERSHOCK = "aftershock"
 
 
 READ_BACK_STAGES = (TrialStage.RECOVERY, TrialStage.AFTERSHOCK)
-"""Requests in these stages read back what was written. Steady traffic always has FAULT."""
+"""The stages whose requests read back what was written. Steady traffic always has FAULT."""
 
 
 class Origin(StrEnum):
@@ -194,7 +194,10 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     listed: dict[str, str | None] | None = None
     """The digests that a List returned, for the keys that differ from the node's last List."""
     repeats: dict[str, int] | None = None
-    """How often a List showed a key, if more often than ever before; None if it cannot tell."""
+    """For a List, how often it showed each key that it showed more often than ever before.
+
+    It is None if the read cannot tell.
+    """
     error: str = ""
     invoked: int = 0
     completed: int = 0
@@ -267,11 +270,11 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     joined: tuple[str, ...] = ()
     """The nodes that joined during the trial. Nodes that left are in none of these lists."""
     holders: dict[str, tuple[str, ...]] = {}
-    """For a writer, the nodes that showed all writes through it."""
+    """For each node that took writes, the nodes that showed all of those writes."""
     copies: int = 1
     """The smallest number of nodes that showed a write before the fault."""
     server_count: int = 1
-    """How many reads in a row meet every server behind a node."""
+    """How many reads in a row it takes to reach every server behind a node."""
     reads_own_copies: bool = False
     """Whether a read shows the node's own replica, and not what an application would get."""
     left_out: dict[str, str] = {}

@@ -136,7 +136,7 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def compared(self) -> int:
-        """How many items were compared in any way."""
+        """How many items were compared, by a sample or by sums."""
         return max(self.sampled, self.summed)
 
     @property
@@ -192,7 +192,7 @@ class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     why_unread: str = ""
     """Why straybit could not find out whether these files matter."""
     is_recent: bool = False
-    """Whether the example was made during the trial, around a backup."""
+    """Whether the example file was made during the trial, around a backup."""
 
 
 class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -252,7 +252,10 @@ class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     accepted: tuple[str, ...] = ()
     """The names in `accept_gaps`."""
     unread_place: str = ""
-    """A place that may have got values, and could not be read, such as `the table posts`."""
+    """A place to which values may have moved, and that could not be read.
+
+    An example is `the table posts`.
+    """
     discarded_with: Place | None = None
     """Where the SQLite file was, if the update has discarded that place."""
     moved_to: str = ""
@@ -261,7 +264,7 @@ class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
 
 class MissingLog(msgspec.Struct, frozen=True):
-    """The SQLite file at `path` had commits in its write-ahead log, and was restored without one.
+    """A record that an SQLite file was restored without the write-ahead log with its commits.
 
     A backup that SQLite has written needs no log. One that `is_plain_copy` has the same bytes as
     the file had at the disaster, and so none of those commits.

@@ -260,7 +260,10 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 
 class RecoveryStart(msgspec.Struct, frozen=True, kw_only=True):
-    """The removal of the faults, or the test's own repair. The recovery counts from `began`."""
+    """The event that starts a recovery: the removal of the faults, or the test's own repair.
+
+    The recovery counts from `began`.
+    """
 
     began: float
     ended: float
@@ -293,7 +296,7 @@ class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Doubt(msgspec.Struct, frozen=True):
-    """A reason from the caller why the trial proves nothing. `host` blames the machine."""
+    """A reason why a trial proves nothing, given by its caller. `host` blames the machine."""
 
     why: str
     host: bool = False
@@ -398,7 +401,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     recovery: RecoveryStart | None = None
     had_aftershock: bool = False
     audited_aftershock: bool = False
-    """Whether the workload's data was intact before the aftershock, and read again after it."""
+    """Whether the workload's data was read again after the aftershock, being intact before."""
     ended: float | None = None
 
     # What was seen
@@ -461,7 +464,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """Lines of advice about what the nodes logged, and no pattern matched."""
     write_trace: WriteTrace = WriteTrace()
     sticky: bool | None = None
-    """Whether damage had stayed before the caller repaired the system."""
+    """Whether damage had persisted until the caller repaired the system."""
 
     @property
     def periods(self) -> list[FaultPeriod]:
@@ -498,7 +501,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def effects(self) -> list[str]:
-        """What the trial's faults have done to disks, and what came of `outrun_log`."""
+        """Lines on what the trial's faults have done to disks, and on each full copy."""
         effects = [period.effect for period in self.faults if period.effect]
         return [*effects, *map(str, self.full_copies)]
 

@@ -39,7 +39,7 @@ class RotReceipt(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ReadResult(StrEnum):
-    """How a read of the data that was stored before the damage ended, worst first."""
+    """The result of reading data that was stored before the bit rot. The worst comes first."""
 
     WRONG = "returned wrong data"
     MISSING = "lacked acknowledged data"
@@ -88,7 +88,7 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """Why the system did not work."""
+        """A line for each failed probe and each failed read in this round."""
         failures = (read for read in self.reads if read.has_failed)
         return (*self.unhealthy, *map(str, failures))
 
@@ -111,7 +111,7 @@ class RotHistory(msgspec.Struct, kw_only=True):
     why_unchecked: str = ""
     """Why the node could hold a wrong value that no read shows."""
     is_copy_of_queue: bool = False
-    """Whether consumers may have got the same messages from another node."""
+    """Whether the node holds a copy of a queue, whose messages other nodes may deliver too."""
 
     rounds: list[RotRound] = []
     copies: dict[str, str] = {}

@@ -30,7 +30,7 @@ class Dataset(msgspec.Struct, frozen=True, omit_defaults=True):
     settings: dict[str, str] = {}
     """The dataset's own settings for durability."""
     path: tuple[str, ...] = ()
-    """The parts of a `name` that has several, such as a database and a table."""
+    """The parts of the dataset's `name` if it has several, such as a database and a table."""
     fragility: str = ""
     """Why a crash can damage the dataset, in the same form as `volatility`."""
 

@@ -30,7 +30,7 @@ class ColumnLoss(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def place(self) -> str:
-        """The column, or the table if that has lost everything."""
+        """The name of the place with the loss: the column, or the table if it lost everything."""
         return self.table if self.is_of_table else f"{self.table}.{self.column}"
 
 
@@ -57,7 +57,7 @@ class DatabaseValues(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     is_emptied: bool = False
     """Whether the database has lost nearly all its values, and most of its rows."""
     twin: str = ""
-    """A new database with the same tables, if that matters."""
+    """The name of a new database with the same tables, to which the data may have moved."""
     is_abandoned: bool = False
     """Whether the application has left this database for the `twin`.
 

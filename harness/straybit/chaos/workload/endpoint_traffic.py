@@ -21,7 +21,7 @@ from straybit_faults.flip import FieldAim, Flip
 
 QUICK_STEPS = 16
 STEP_INTERVAL_S = 0.5
-"""The time between steps after the quick ones, while a trial waits for some other message."""
+"""The pause between later steps of the uploads, while a trial waits for another message."""
 
 
 def plan_uploads(

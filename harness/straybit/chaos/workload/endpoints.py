@@ -150,7 +150,7 @@ class S3Endpoints:
         self.by_service: dict[str, S3Endpoint] = {}
         self.bucket = f"straybit-{secrets.token_hex(6)}"
         self.server_count = 1
-        """How many requests in a row meet every server or replica, if these take turns."""
+        """How many requests in a row it takes to reach every server, if the servers take turns."""
         self.upstreams: dict[str, list[str]] = {}
         """The other services that a request can reach, by the service of its endpoint."""
         self._rejections: deque[Notice] = deque(maxlen=MAX_REJECTIONS)
@@ -232,7 +232,7 @@ class S3Endpoints:
             return find_failures({service: probe(service) for service in services})
 
     def servers_in_turn(self, services: Collection[str]) -> int:
-        """Return how many servers one of these endpoints must reach, if each is asked by itself."""
+        """Return how many servers each endpoint must reach, if all these endpoints get requests."""
         return max(1, self.server_count - (len(services) - 1))
 
     def _probe(self, service: str, *, upload_count: int = 1) -> str:

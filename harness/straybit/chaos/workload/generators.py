@@ -27,7 +27,10 @@ LARGE_BYTES = 300_000
 """Size of a large object: several buffers of 64 KiB, but below nginx's default limit of 1 MiB."""
 
 AIMED_STEPS = 8
-"""How many steps use keys that a rate selects. Later ones show the system the true rate."""
+"""How many steps choose keys that the fault's rate will hit.
+
+Later steps use any keys, so that the system sees the true rate.
+"""
 
 
 class UploadKind(StrEnum):
@@ -97,7 +100,10 @@ Batches = Iterator[Sequence[Transfer]]
 
 
 def small_objects(space: KeySpace, *, up_to: int = 1) -> Batches:
-    """Write small objects through each client in turn, and read them: 1, then 2, and so on."""
+    """Yield batches that write and read small objects through each client in turn.
+
+    The first batch has one object, the next has two, and so on, as far as `up_to`.
+    """
     for count, link in enumerate(itertools.cycle(space.clients), 1):
         if UploadKind.SMALL in space.left_out:
             yield []
@@ -108,7 +114,10 @@ def small_objects(space: KeySpace, *, up_to: int = 1) -> Batches:
 
 
 def every_kind(space: KeySpace, server_count: int) -> Iterator[Transfer]:
-    """Yield uploads for that many servers that take turns, by request or by connection."""
+    """Yield uploads of every kind, enough to reach each of `server_count` servers.
+
+    The servers may take turns by request or by connection.
+    """
     for _ in range(server_count):
         yield Transfer(space, space.new_key(), UploadKind.SMALL)
     for kind in (UploadKind.LARGE, UploadKind.MULTIPART):
@@ -202,7 +211,10 @@ def _special_uploads(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer],
 def _balancer_steps(
     space: KeySpace, aim: BalancerAim, *, special: Sequence[Transfer], stored: Sequence[Transfer]
 ) -> Batches:
-    """Write and read an object for each server. The first step adds the special kinds."""
+    """Yield steps that write and read an object for each server behind a balancer.
+
+    The first step also has the `special` uploads.
+    """
     direction = Direction.UP if Direction.UP in aim.changed else Direction.DOWN
     downloads = [upload.key for upload in stored if upload.kind not in space.left_out]
     for number in itertools.count():

@@ -47,7 +47,7 @@ class Duty:
 
 
 class KindProbe:
-    """Waits until a duty is met, or its nodes have failed too often."""
+    """A probe that tries one kind of operation until it works, or fails too often."""
 
     def __init__(self, duty: Duty, clock: Time) -> None:
         self._duty = duty

@@ -21,7 +21,10 @@ def has_checksum_settings() -> bool:
 
 
 def emulate_checksum_settings(client: S3Client, calculate: str) -> None:
-    """Emulate both settings with the value `calculate`: `when_required` or `when_supported`."""
+    """Give an old botocore client the checksum behaviour of version 1.36 and later.
+
+    `calculate` is the value of both settings: `when_required` or `when_supported`.
+    """
     from botocore import utils  # noqa: PLC0415 - as above
 
     handlers = vars(utils)  # the type stubs describe the newest version

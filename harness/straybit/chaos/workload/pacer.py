@@ -67,7 +67,7 @@ class Lane:
 
     @property
     def in_flight(self) -> tuple[float, ...]:
-        """When each operation in progress began."""
+        """The start time of each operation that is in progress."""
         return tuple(self._in_flight)
 
     def start(self, operate: Callable[[], object], now: float) -> bool:

@@ -105,7 +105,7 @@ class OperationLog:
             return dict(sorted(repeats.items()))
 
     def count_repeats_of(self, key: str) -> None:
-        """Include a key in `new_repeats`."""
+        """Let `new_repeats` count how often reads show this key."""
         with self._lock:
             self._written.add(key)
 
@@ -141,11 +141,11 @@ class Recorder:
     reading: int = 0
 
     def during(self, stage: TrialStage) -> Recorder:
-        """Return a recorder for another stage."""
+        """Return a recorder like this one, for another stage of the trial."""
         return replace(self, stage=stage)
 
     def for_reading(self) -> Recorder:
-        """Return a recorder for reads that belong together."""
+        """Return a recorder whose reads all belong to one new reading."""
         return replace(self, reading=next_event())
 
     def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:

@@ -260,7 +260,7 @@ class S3:
         self.mode = mode
         self.on_reply: Callable[[Reply], None] = lambda _: None
         self.send: Callable[[S3Request, Callable[[], Reply]], Reply] = lambda _, send: send()
-        """Wraps each request. It must call its second argument, and return the result."""
+        """A hook around each request, which must call its second argument and return the result."""
         if keys is not None and not all(keys):
             keys = PLACEHOLDER_KEYS
         self.address = S3Address(endpoint, keys, region, answer, verifies)
@@ -447,7 +447,10 @@ def _session(keys: tuple[str, str]) -> Session:
 
 @dataclass(frozen=True)
 class S3Route:
-    """The way to one endpoint. `read_count` reads in a row meet every server behind it."""
+    """The link and the client through which one S3 endpoint is reached.
+
+    It takes `read_count` reads in a row to reach every server behind it.
+    """
 
     link: str
     connect: Callable[[], S3]

@@ -55,7 +55,10 @@ class ClientTap:
         return reply
 
     def baseline(self, *, until: int) -> list[Operation]:
-        """Return the requests before an event, which a trial only needs to judge later ones."""
+        """Return the test's requests before an event, marked as baseline.
+
+        A trial only needs them to judge later requests.
+        """
         return [
             msgspec.structs.replace(operation, stage=TrialStage.BASELINE)
             for operation in self.log.operations()
@@ -68,7 +71,7 @@ class ClientTap:
         return sorted({(operation.bucket, operation.key) for operation in sent if operation.key})
 
     def forget(self, paths: Iterable[str]) -> None:
-        """Let later trials judge these objects only once they are written again."""
+        """Forget the requests for these objects, so that trials ignore them until a new write."""
         self._forgotten_until.update(dict.fromkeys(paths, next_event()))
 
     def read_back(

@@ -34,7 +34,7 @@ class GeneratedTraffic:
         self.log = OperationLog()
         self.generators: list[Batches] = []
         self.has_unsent_kinds = False
-        """Whether a faulty balancer has yet to get each kind of upload."""
+        """Whether some kind of upload has yet to be sent through the faulty balancer."""
         self._now = now
         self._written: dict[KeySpace, set[str]] = {}
 

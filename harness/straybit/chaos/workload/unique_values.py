@@ -23,7 +23,7 @@ class UniqueValues(ABC):
     clock: WorkloadClock
     acknowledged: list[str]
     run: int
-    """The number with which further keys begin."""
+    """The number of this run, with which new keys begin."""
     checksum: str | None = None
     """The checksum that further uploads carry, if the store has a choice."""
 
@@ -57,7 +57,7 @@ class UniqueValues(ABC):
         """Read through a node, and return the given keys that it does not show."""
 
     def keys_for_rot(self) -> list[str]:
-        """Return the keys whose damage a later read would meet."""
+        """Return the keys that bit rot may aim at, because a later read would meet the damage."""
         return list(self.acknowledged)
 
     @abstractmethod

@@ -58,7 +58,7 @@ class WorkloadSet:
         return {node for store in stores for node in store.nodes}
 
     def by_type(self) -> list[list[Workload]]:
-        """Return the workloads of each kind."""
+        """Return the workloads in groups, one for each type of workload."""
         return [list(workloads) for _, workloads in itertools.groupby(self, type)]
 
     @property

@@ -30,7 +30,7 @@ _CHECKS = {
 
 
 class MessageFindings(DataFindings):
-    """What became of the messages in each broker."""
+    """The findings on lost, changed and undelivered messages in each broker."""
 
     checker = "messages"
     needs = "a broker in `stores`, or clients with `send` and `receive`"

@@ -33,7 +33,7 @@ _CHECKS = {
 
 
 class HotKeyFindings(DataFindings):
-    """What became of the hot keys."""
+    """The findings on the hot keys that the mixed workload overwrites and deletes."""
 
     checker = "hot-keys"
     workload = "mixed"

@@ -41,7 +41,7 @@ from straybit.journal.data_checks import DataCheck
 
 
 class WriteOnceFindings(DataFindings):
-    """What became of the keys that were written once."""
+    """The findings on the keys that the usual workload writes once."""
 
     checker = "ledger"
     promises = (Promise.FRESH_READS, Promise.NO_DUPLICATES)

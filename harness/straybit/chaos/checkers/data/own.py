@@ -37,7 +37,7 @@ MAX_NAMED = 3
 
 
 class OwnDataFindings(DataFindings):
-    """What became of the data that straybit has not written."""
+    """The findings on the user's own data, which straybit has not written."""
 
     checker = "own-data"
 

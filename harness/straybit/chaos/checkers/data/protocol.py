@@ -85,7 +85,7 @@ class ReportContext:
 
 
 class DataFindings(ABC):
-    """What became of the data of one workload, in each store that had it."""
+    """The base class of the findings on one workload's data, in each store that had it."""
 
     checker: ClassVar[str]
     """The checker's name, as it appears in a record's `decided_by`."""
@@ -150,7 +150,7 @@ class DataFindings(ABC):
 
     @abstractmethod
     def find_unreadable(self) -> Iterable[Problem]:
-        """Return the nodes that could be read before the fault, and not in the audit."""
+        """Return a problem for each node that could be read before the fault, but not after."""
 
     def describe_unseen_returns(self) -> Iterable[str]:
         """Describe the unreadable nodes whose return no other probe can confirm."""
@@ -162,7 +162,7 @@ class DataFindings(ABC):
 
     @abstractmethod
     def read_times(self) -> Iterable[float]:
-        """Return when reads began, including the last one of the audit."""
+        """Return the times at which the workload's reads began, including the audit's last."""
 
     @abstractmethod
     def describe_escapes(self) -> Iterable[str]:

@@ -120,7 +120,7 @@ class RestoreFindings(DataFindings):
 
     @property
     def _has_brought_own_data(self) -> bool:
-        """Whether any item is back that the new servers have not made by themselves."""
+        """Whether the restore brought back any item that the new servers didn't create anyway."""
         changes = (change for check in self.history.own_data for change in check.changes)
         restored = (one for one in changes if one.was_restored or not one.was_seeded)
         return any(change.kept for change in restored)

@@ -54,7 +54,7 @@ class _Checked(NamedTuple):
 
 
 class TransactionFindings(DataFindings):
-    """Whether the transactions kept the promises of their level."""
+    """The findings on whether transactions kept the promises of their isolation level."""
 
     checker = "transactions"
     workload = "transactions"

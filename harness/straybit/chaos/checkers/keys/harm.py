@@ -33,7 +33,7 @@ from straybit.chaos.history.operations import Delete, Operation, Status, StoreLa
 
 MIN_READS = 3
 MIN_READS_IN_ALL = 9
-"""How often a key is read through each node, and through all of them together."""
+"""The fewest reads of a key in an audit, through all nodes together."""
 
 
 class Harm(StrEnum):
@@ -63,7 +63,7 @@ class KeyFindings:
     pending: dict[str, list[str]] = field(default_factory=dict)
     """The keys that each node has yet to show."""
     is_waiting: bool = False
-    """Whether some key needs time, and not just more reads."""
+    """Whether some key needs time to settle, so that more reads alone would not help."""
 
     def lagging(self, since: float) -> list[str]:
         """Return the nodes whose last answer lacks a write from before some time."""

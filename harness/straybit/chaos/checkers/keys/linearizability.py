@@ -35,14 +35,14 @@ MAX_STEPS_PER_OPERATION = 50
 
 
 class SearchLimitError(Exception):
-    """The search has ended without an answer."""
+    """Raised when the search for a linearizable order gives up without an answer."""
 
 
 class _Special(Enum):
     ANY = auto()
     """The value that an unconditional write expects."""
     UNSEEN = auto()
-    """Any value that nothing has found or expected."""
+    """A stand-in for any value that no operation has read or expected."""
 
 
 _Value = str | _Special | None
@@ -142,7 +142,10 @@ class _Search:
         return bit
 
     def end(self, bit: int) -> bool:
-        """Keep the worlds in which an operation has taken effect. Return whether there are any."""
+        """Drop the search states in which an ending operation has not taken effect.
+
+        Return whether any are left.
+        """
         least_used: dict[tuple[_Value, int], list[int]] = {}
         queue = deque(self._worlds)
         while queue:

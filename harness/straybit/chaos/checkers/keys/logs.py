@@ -29,7 +29,7 @@ class KeyLog:
         self.listings: list[Operation] = []
         self.unanswered: list[Operation] = []
         self.has_expired = False
-        """Whether some read came too late to count."""
+        """Whether some read of the key came too late to count, since the key may have expired."""
         self._expires_at = expires_at
 
     def add(self, operation: Operation) -> None:

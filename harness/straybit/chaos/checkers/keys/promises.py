@@ -28,9 +28,12 @@ from straybit.chaos.workload.connections.connection import Kind
 from straybit.journal.data_checks import PromiseVerdict
 
 MIN_TELLING_READS = 5
-"""How many reads must have been able to break a promise."""
+"""How many reads that could have broken a promise are needed for a verdict on it."""
 MAX_WITNESSES = 5
-"""How many keys are reduced to their proofs, which takes a search for each operation."""
+"""How many violations are reduced to the operations that prove them.
+
+That takes a search for each operation.
+"""
 
 _Reads = Callable[[KeyLog], list[Operation]]
 _GETS: _Reads = attrgetter("gets")

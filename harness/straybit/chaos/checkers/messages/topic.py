@@ -84,7 +84,7 @@ class TopicFindings:
 
     @cached_property
     def _readings(self) -> dict[str, list[Operation]]:
-        """The pages of the audit's last reading through each node."""
+        """For each node, the pages of the log that the audit has last read through it."""
         by_node: dict[str, list[Operation]] = {}
         for page in self._in_audit(self.pages):
             if page.node not in by_node or by_node[page.node][0].request != page.request:
@@ -94,7 +94,7 @@ class TopicFindings:
 
     @cached_property
     def copies(self) -> dict[str, list[LoggedMessage]]:
-        """The log through each node that could be read to its end."""
+        """For each node, the messages in its log, if that could be read to its end."""
         return {
             node: [message for page in pages for message in page.messages]
             for node, pages in self._readings.items()
@@ -112,7 +112,7 @@ class TopicFindings:
 
     @property
     def backlog(self) -> Operation | None:
-        """The audit's last question whether anything is left for the consumers."""
+        """The audit's last request that asked the broker whether any messages are left."""
         return next(reversed(self._in_audit(self._questions)), None)
 
     @cached_property

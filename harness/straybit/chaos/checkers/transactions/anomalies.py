@@ -52,7 +52,7 @@ class Link(IntEnum):
 
 
 class Dependency(NamedTuple):
-    """The reason for one step of a cycle, and the list that shows it."""
+    """Why one transaction precedes another in a cycle, and the key of the list that shows it."""
 
     link: Link
     key: int
@@ -79,7 +79,7 @@ class Case:
 
 
 class Cases:
-    """The smallest case of each anomaly so far."""
+    """A collection that keeps the smallest example of each anomaly."""
 
     def __init__(self) -> None:
         self.smallest: dict[Anomaly, Case] = {}

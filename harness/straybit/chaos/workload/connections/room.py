@@ -121,7 +121,7 @@ class Room:
 
     @property
     def is_crowded(self) -> bool:
-        """Whether the open connections take much of some allowance."""
+        """Whether the open connections use a large share of what straybit may take of a limit."""
         with self._lock:
             return any(
                 allowance.limit.cost_of(connections=self._connections[node])

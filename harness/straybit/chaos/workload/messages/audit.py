@@ -50,7 +50,10 @@ class TopicAudit:
         self._await_deliveries()
 
     def _await_deliveries(self) -> None:
-        """Give the consumers a moment for what is on its way, which is no part of a recovery."""
+        """Wait briefly for the messages that are on their way to the consumers.
+
+        That time is no part of a recovery.
+        """
         awaited = self._topic.ledger.awaited
         keys = set(awaited)
         self._topic.clock.wait_until(lambda: awaited.isdisjoint(keys), USUAL_LAG_S, every_s=0.02)

@@ -82,7 +82,7 @@ class MessageLedger:
             return {key for key in keys if key not in self._delivered}
 
     def reopen(self, send: Operation, *, was_read: bool) -> None:
-        """Put a settled send back into the log."""
+        """Put a send that an earlier round has judged back into the log, to be checked again."""
         with self.lock:
             request = Send(send.key, was_delivered=True, was_read=was_read)
             self.log.add(msgspec.structs.replace(send, request=request))

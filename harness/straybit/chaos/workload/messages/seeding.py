@@ -54,7 +54,7 @@ def send_first_messages(topic: Topic, timeout_s: float) -> None:
 
 
 def fill_reserve(topic: Topic, consumers: Consumers) -> None:
-    """Give a queue the messages that a fault could lose."""
+    """Send a queue enough messages to wait in it, so that a fault has some to lose."""
     consumers.is_draining = False
     lacking = consumers.reserve - len(topic.ledger.awaited)
     for node in sorted(topic.accepting)[:1] if lacking > 0 else ():

@@ -17,7 +17,7 @@ SEND_INTERVAL_S = 0.1
 MAX_BATCH_S = 0.3
 """The most time that a batch makes up for after a slow send."""
 MESSAGE_BYTES = 200
-"""What a message counts towards `max_megabytes`, with the broker's headers and its delivery."""
+"""The bytes that a message counts towards `max_megabytes`, with headers and its delivery."""
 STORM_SHARE = 0.85
 """The share of its allowed data that a storm plans with, since its last round ends late."""
 RESERVE = 500
@@ -43,7 +43,10 @@ class Producers:
     ) -> None:
         self.write_count = 0
         self.is_light = False
-        """Whether the load pauses. On a slow machine, an audit would never reach the log's end."""
+        """Whether the producers' load pauses.
+
+        Otherwise, an audit on a slow machine would never reach the log's end.
+        """
         self._topic = topic
         self._conditions = conditions
         self._is_within_limits = is_within_limits

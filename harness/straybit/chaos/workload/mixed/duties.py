@@ -20,7 +20,7 @@ EFFECT_TIMEOUT_S = 5.0
 POLL_INTERVAL_S = 0.1
 
 NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
-"""The kinds that only prove something on a key that has a value."""
+"""The kinds of operation that only prove something on a key that already has a value."""
 
 
 class KindSender:

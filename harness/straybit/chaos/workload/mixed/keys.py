@@ -30,7 +30,10 @@ MAX_MASKED_BYTES = 4096
 
 
 class HotKey:
-    """A key with its values. Each is unique, and so is the size of each padded one."""
+    """A key that the mixed workload overwrites, and the values that it has had.
+
+    Each value is unique, and so is the size of each padded one.
+    """
 
     def __init__(self, run: int, number: int) -> None:
         self.number = number
@@ -123,12 +126,18 @@ class KeyPool:
         return dice.choice([hot, self.last_written or hot])
 
     def take_cold(self) -> HotKey | None:
-        """Return a cold key for its last write, if any is left; see `for_write`."""
+        """Take a cold key, which has rested, for its last write, if any is left.
+
+        See `for_write`.
+        """
         with self._lock:
             return self._begin_write(self.cold.pop(0)) if self.cold else None
 
     def new_cold(self) -> HotKey:
-        """Return a new key for the write that makes it cold; see `for_write`."""
+        """Return a new key that gets one write and then rests as a cold key.
+
+        See `for_write`.
+        """
         with self._lock:
             return self._begin_write(self.new_key())
 

@@ -65,7 +65,10 @@ class HotKeyRounds:
         self._audited = [key for key in candidates if key.name in written]
 
     def begin(self, round_: NextRound, layout: StoreLayout) -> None:
-        """Begin the round that has this layout. In the last one, no write may be in progress."""
+        """Begin a storm's next round: archive settled keys, and choose some to read again.
+
+        In the last round, no write may be in progress.
+        """
         if self._audited is None:
             self.close()
         self._archive_settled(round_, since=layout.first_event)

@@ -37,7 +37,7 @@ Stores keep small objects in their metadata: Garage up to 3 kB, and MinIO up to 
 """
 TWO_PARTS_SHARE = 0.03
 COLD_SHARE = 0.2
-"""The share of writes that go to cold keys, while there is a use for that."""
+"""The share of writes that go to cold keys, which otherwise rest."""
 
 WRITE_TIMEOUTS_S = (3.0, OPERATION_TIMEOUT_S)
 """The timeouts of the writing clients; each node gets a client with each.
@@ -59,7 +59,7 @@ A server that is cut off then makes all clients hang in turn.
 """
 MAX_OPERATIONS_PER_S = 150
 ADAPTATION = 0.1
-"""The weight of the latest operation in the pace."""
+"""The weight of the latest operation in the moving average of their durations."""
 
 
 class Pace:
@@ -201,7 +201,10 @@ class _Client:
         return False
 
     def _write_cold_key(self) -> bool:
-        """Use up a cold key during a fault, or else add one. Return whether there was a write."""
+        """Write a cold key: overwrite or delete one during a fault, or else add a new one.
+
+        Return whether there was a write.
+        """
         keys = self.keys
         if self.has_fault():
             if key := keys.take_cold():

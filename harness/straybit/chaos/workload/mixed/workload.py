@@ -44,7 +44,7 @@ from straybit.chaos.workload.protocol import (
 from straybit.chaos.workload.recorder import next_event
 
 MIN_LATE_PASSES = 3
-"""How many passes over the keys show that a value has come, gone, and come again."""
+"""How many passes of an audit show that a value has come, gone, and come again."""
 MAX_LATE_PASSES = 30
 
 

@@ -29,7 +29,10 @@ CLIENTS_PER_NODE = 8
 INTERVAL_S = 0.2
 BUSY_SHARE = 0.6
 RUSH_S = 0.2
-"""How long before a kill the rush begins. A client that rests joins with its next burst."""
+"""How long before a kill the clients begin to write at full speed.
+
+A client that rests joins with its next burst.
+"""
 MAX_RUSH_BYTES = 1_000_000
 HEAD_START_S = 10.0
 """How many seconds a storm's load may be ahead of an even spread of its data."""

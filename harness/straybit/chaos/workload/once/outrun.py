@@ -39,7 +39,7 @@ class LogOutrunner(Capability):
 
 
 class Outrun:
-    """Outruns the log that `peers` keep for their replicas that are `away`."""
+    """Writes until `peers` have dropped the part of their log that the `away` nodes need."""
 
     def __init__(
         self, keys: UniqueKeys, *, away: Sequence[str], peers: Sequence[str], max_bytes: float

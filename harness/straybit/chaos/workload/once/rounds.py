@@ -31,7 +31,10 @@ class KeyRounds:
         self._suspects: list[Operation] = []
 
     def begin(self, round_: NextRound) -> None:
-        """Begin a round. In the last one, no write may be in progress."""
+        """Begin a storm's next round: archive the keys so far, and choose some to read again.
+
+        In the last round, no write may be in progress.
+        """
         keys = self._keys
         log = keys.so_far()
         horizon = keys.layout.owed_until or next_event()

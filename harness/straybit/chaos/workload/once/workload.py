@@ -396,7 +396,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return [*lines, *self.describe_new_losses(holdings)]
 
     def describe_new_losses(self, holdings: Mapping[str, Reading]) -> Iterator[str]:
-        """Describe the writes that these readings lack or have wrong, unless an audit has, too."""
+        """Describe the writes that are missing or changed in these readings, and not yet known."""
         ledger = check_ledger(self.keys.so_far())
         blind = ledger.unverified if self.layout.why_blind else ()
         known = {write.key for write in (*ledger.lost, *ledger.changed, *ledger.late, *blind)}

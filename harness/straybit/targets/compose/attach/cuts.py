@@ -52,7 +52,7 @@ def _check_pairs(pairs: Pairs, services: Collection[str]) -> None:
 
 
 class _Cut:
-    """The rules of one cut in all sidecars; see `SidecarFollower`."""
+    """The firewall rules of one cut, which it keeps in all sidecars as a `SidecarFollower`."""
 
     def __init__(self, sidecars: Sidecars, pairs: Pairs, rate: float) -> None:
         self._sidecars = sidecars
@@ -115,7 +115,7 @@ class _Cut:
         return senders, receivers
 
     def _explain_leak(self, sidecar: Sidecar) -> str:
-        """Return why no rule has covered a container for a while, or an empty string."""
+        """Return why packets of a sidecar's container may have passed the cut, or ""."""
         service = sidecar.node
         senders, receivers = self._other_ends(service)
         others = senders | receivers

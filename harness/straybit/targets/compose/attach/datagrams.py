@@ -57,7 +57,10 @@ class DatagramTaps:
         return [message for datagram in datagrams for message in self._read(*datagram)]
 
     def take_messages(self) -> list[CapturedMessage]:
-        """Return the samples since the last call, each as one message that has its passengers."""
+        """Return the datagrams sampled since the last call, each as one message.
+
+        That message includes the others that its datagram carries.
+        """
         messages: list[CapturedMessage] = []
         for at, link, port, payload in self._hub.ask("", "recent_datagrams", self._taken_until):
             self._taken_until = at

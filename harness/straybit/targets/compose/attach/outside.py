@@ -64,7 +64,7 @@ class OutsideServers:
         )
 
     def _name_switches(self, callers: Collection[str]) -> Iterator[str]:
-        """Yield a sentence for each known store among these that may still look for updates."""
+        """Yield advice on turning off the update checks of each known store among the callers."""
         application = self._application
         for summary in application.summaries("running"):
             details = application.inspect(summary.id)

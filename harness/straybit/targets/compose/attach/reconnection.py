@@ -255,7 +255,7 @@ class Reconnection:
         return min(max(STEADY_RUNS, 2 * doubtful), MAX_STEADY_RUNS)
 
     def _unreplaced(self) -> Counter[ComposeLink]:
-        """Count the closed connections for which no new one is open."""
+        """Count, by link, the closed connections that no new connection has replaced."""
         if self._attachment.is_closed:
             return self._closed
         return self._closed - self._attachment.proxied()

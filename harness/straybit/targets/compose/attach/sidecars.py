@@ -63,7 +63,7 @@ class SidecarFollower(Protocol):
     """
 
     def refresh(self) -> None:
-        """Handle a new sidecar, or a changed address."""
+        """React to a new sidecar, or to a container's changed address."""
 
     def release(self, sidecar: Sidecar) -> None:
         """Handle a sidecar whose container has exited, while it still answers."""

@@ -39,7 +39,7 @@ class TlsMode(Enum):
 
     @property
     def ends_tls(self) -> bool:
-        """Whether TLS may be ended anywhere."""
+        """Whether this mode lets the proxies end TLS on any link."""
         return self is not TlsMode.NONE
 
 

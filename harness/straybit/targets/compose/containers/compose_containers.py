@@ -66,7 +66,10 @@ class ComposeContainers(Containers):
         self.application = application
         self.clock = clock
         self.details: dict[str, ContainerDetails] = {}
-        """Each name's current container as it was first seen. Only its settings stay true."""
+        """The details of each name's current container, as first seen.
+
+        Only its settings stay true.
+        """
         self.incarnations: Counter[str] = Counter()
         """How often each container has exited or started."""
         self.last_outages: dict[str, Outage] = {}

@@ -13,7 +13,7 @@ from straybit.backends.containers.engine import Engine
 from straybit.backends.containers.guardian import Creation, Guardian
 
 INHERITED_HOST_NAME = "straybit.inherited-host-name"
-"""The label of a container whose host name the engine has generated for another one."""
+"""The label that marks a container whose generated host name was taken from another one."""
 _ID = re.compile(r"[0-9a-f]{64}")
 
 

@@ -13,9 +13,15 @@ from dataclasses import dataclass
 from straybit.backends.clock import LIVE
 
 REPEATS = 2
-"""How many runs directly follow a pass. A heartbeat may happen to come before one of them."""
+"""How often a health check is repeated at once after it passes.
+
+A heartbeat may happen to come before one of these runs.
+"""
 CONFIRMATIONS = 3
-"""How often a failure must follow a pass. One may have another cause, such as a lost connection."""
+"""How often a health check must fail right after a pass to count as needing a heartbeat.
+
+A single failure may have another cause, such as a lost connection.
+"""
 POLL_S = 0.1
 
 

@@ -31,7 +31,7 @@ PROXY_DEPENDENCIES = (
     "prometheus-client",
 )
 CODECS = ("brotli>=1.2", "zstandard")
-"""The extra `codecs`. In its own container, the proxy can have them without side effects."""
+"""The packages of the extra `codecs`, which the proxy's own container can safely have."""
 
 # With PIP_NO_INDEX, pip takes the wheels in the folder `dependencies`. Otherwise it downloads them.
 DEPENDENCY_STEPS = f"""\

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Protocol
 
 _readers: list[None] = []
-"""An entry for each block of `reading_original`."""
+"""A list with one entry for each block of `reading_original` that is running."""
 
 
 class AccessGuard(Protocol):

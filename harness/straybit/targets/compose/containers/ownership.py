@@ -39,7 +39,7 @@ class CreatedVolumes:
     are_temporary: bool = False
     """Whether all of the application's containers and data are new, and none of them stays."""
     removal: NewVolumes | None = None
-    """What the guardian looks for at the end, unless it is a copy."""
+    """The new volumes that the guardian removes at the end, or None for a copy."""
 
 
 def lock(application: ContainerGroup, say: Callable[[str], None]) -> Guardian:

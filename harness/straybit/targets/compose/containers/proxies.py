@@ -39,4 +39,4 @@ class ApplicationProxies(Protocol):
         """Return the services that still have a connection which bypasses the proxies."""
 
     def gaps(self) -> Collection[str]:
-        """Return the services that may have had unseen traffic since `close_gaps`."""
+        """Return the services whose traffic may have bypassed the proxies since `close_gaps`."""

@@ -55,7 +55,7 @@ class Restarts:
         return True
 
     def await_calm(self) -> None:
-        """Wait until the engine has forgotten the exits that would delay the next restart."""
+        """Wait until the engine no longer delays the restarts of containers that exited often."""
         containers = self._containers
         for name in containers.names:
             has_policy = containers.details[name].host_config.restart_policy.is_set

@@ -222,7 +222,7 @@ class ComposeServices(ComposeContainers):
         return ""
 
     def require_logs(self, services: Collection[str], user: str) -> None:
-        """Raise EngineError if one of these services has no log, which `user` needs."""
+        """Raise EngineError if one of these services has no log. `user` names what needs it."""
         if missing := [name for name in self.without_log() if service_of(name) in services]:
             raise EngineError(describe_missing_logs(user, missing))
 
@@ -248,7 +248,10 @@ class ComposeServices(ComposeContainers):
         return without_workload(self.shell(name, self.description.state[service_of(name)]))
 
     def by_container(self, commands: Mapping[str, str]) -> dict[str, str]:
-        """Return the command of each container. The first has the name of its service."""
+        """Return the command of each container, given those of the services.
+
+        A service's first container has the name of the service.
+        """
         by_container: dict[str, str] = {}
         for service, command in commands.items():
             replicas = self.replicas_of(service) if self.covers_replicas else []

@@ -17,7 +17,7 @@ from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 
 @dataclass(frozen=True, kw_only=True)
 class StopEffects:
-    """What happens when a container stops.
+    """What stopping a container would destroy or affect.
 
     `guests` are the application's containers in its namespaces; `outsiders` are all others there.
     """
