@@ -19,8 +19,13 @@ def find_backup_jobs(model: Model) -> list[str]:
     return sorted(
         name
         for name, service in model["services"].items()
-        if any(map(_SIGN_OF_BACKUP.search, [name, *_texts_of(service)]))
+        if any(map(suggests_backup, [name, *_texts_of(service)]))
     )
+
+
+def suggests_backup(text: str) -> bool:
+    """Return whether a name, a command or a path has a word that is usual for backups."""
+    return bool(_SIGN_OF_BACKUP.search(text))
 
 
 def _texts_of(service: Model) -> Iterator[str]:

@@ -32,6 +32,8 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
     point: str = ""
     """Where the volume of a store is mounted, if it has one."""
     why_disposable: str = ""
+    is_single_file: bool = False
+    """Whether the folder is only the mount of one file."""
 
     @property
     def survives(self) -> bool:
@@ -76,6 +78,6 @@ def as_json(places: Sequence[DataPlace]) -> bytes:
     entries = []
     for one in gate.mask_data(list(places)):
         entry = msgspec.structs.asdict(one)
-        del entry["point"], entry["why_disposable"]
+        del entry["point"], entry["why_disposable"], entry["is_single_file"]
         entries.append(entry | {"place": one.place.name.lower(), "survives": one.survives})
     return msgspec.json.format(msgspec.json.encode({"format": FORMAT, "data": entries})) + b"\n"

@@ -21,6 +21,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.callers import CallerSettings
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.disks.data_folders import ROOT, folder_pattern
+from straybit.targets.compose.drafting.backup_jobs import find_backup_jobs
 from straybit.targets.compose.drafting.data_places import DataPlace
 from straybit.targets.compose.drafting.seen import SeenApplication
 from straybit.targets.compose.own_data.census import LAYER, Census
@@ -33,7 +34,11 @@ from straybit_faults.disk.conventions import Conventions
 def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks) -> SeenApplication:
     """Add where the application keeps its data. Raises BackendError."""
     services = host.services
-    names = sorted(services.names, key=lambda name: not services.known_store(name))
+    jobs = find_backup_jobs(services.application.model)
+    # A shared volume counts for the first of its containers.
+    names = sorted(
+        services.names, key=lambda name: (not services.known_store(name), service_of(name) in jobs)
+    )
     results = host.own_data.take_censuses(names)
     censuses = {name: one for name, one in results.items() if isinstance(one, Census)}
     places: list[DataPlace] = []
@@ -123,6 +128,7 @@ class _FolderSurvey:
                 size=sum(census.files[path].size for path in data or paths),
                 is_data=bool(data),
                 why_disposable="" if data else mode(reasons[path] for path in paths),
+                is_single_file=paths == [folder],
             )
 
     def _explain_disposable(self, name: str, census: Census) -> tuple[dict[str, str], set[str]]:

@@ -19,13 +19,12 @@ from straybit.targets.compose.description.backups import EVERYTHING
 from straybit.targets.compose.description.blanks import BLANK_COMMAND, BLANK_KEYS, BLANK_SECRETS
 from straybit.targets.compose.description.description import KEY, S3Settings
 from straybit.targets.compose.description.files import FOR_KEY
-from straybit.targets.compose.drafting.backup_draft import backup_lines
+from straybit.targets.compose.drafting.backup_draft import BackupDraft, LackingStore
 from straybit.targets.compose.drafting.caller_draft import CallerDraft
 from straybit.targets.compose.drafting.seen import (
     UNTRIED_BACKUP,
     SeenApplication,
     SeenCluster,
-    SuggestedBackup,
     TriedCommand,
     TriedStore,
 )
@@ -117,6 +116,28 @@ class DescriptionDraft:
             name: one.settings for name, one in self._stores.items()
         } | seen.description.stores
         self.callers = CallerDraft(seen, {one.nodes[0]: name for name, one in stores.items()})
+        self.backups = BackupDraft(seen, self._find_stores_without_backups())
+
+    def _find_stores_without_backups(self) -> dict[str, LackingStore]:
+        """Return the stores of keys that have no entry in `backups`, by the name for one."""
+        seen = self._seen
+        stores = {name: store.settings for name, store in self._stores.items()}
+        stores.update(seen.description.stores)
+        members = {name: settings.nodes for name, settings in stores.items()} | self.groups
+        covered = {service for name in seen.backed_up for service in members.get(name, [name])}
+        if EVERYTHING in covered - set(seen.services):
+            return {}
+        covered.update(node for one in seen.stores if one.is_cache for node in one.settings.nodes)
+        suggestions = {one.settings.nodes[0]: one.backup for one in seen.stores}
+        lacking = {}
+        for name, settings in stores.items():
+            cluster = next((one for one in seen.known if settings.nodes[0] in one.services), None)
+            if cluster is None or cluster.store is None or seen.is_coordinator(cluster):
+                continue
+            if Kind.PUT in driver_for(settings.kind).kinds and covered.isdisjoint(settings.nodes):
+                usual = suggestions.get(settings.nodes[0], UNTRIED_BACKUP)
+                lacking[name] = LackingStore(settings.nodes, usual)
+        return lacking
 
     def _add_checks(self, store: KnownStore) -> None:
         """Two stores may use one name for different lines. The later one then gets a prefix."""
@@ -202,26 +223,6 @@ class DescriptionDraft:
         names = [name for name, members in self.groups.items() if wanted.issubset(members)]
         return min(names, key=lambda name: len(self.groups[name]), default=None)
 
-    def without_backups(self) -> dict[str, SuggestedBackup]:
-        """Return the stores of keys that have no entry in `backups`, by the name for one."""
-        seen = self._seen
-        stores = {name: store.settings for name, store in self._stores.items()}
-        stores.update(seen.description.stores)
-        members = {name: settings.nodes for name, settings in stores.items()} | self.groups
-        covered = {service for name in seen.backed_up for service in members.get(name, [name])}
-        if EVERYTHING in covered - set(seen.services):
-            return {}
-        covered.update(node for one in seen.stores if one.is_cache for node in one.settings.nodes)
-        suggestions = {one.settings.nodes[0]: one.backup for one in seen.stores}
-        lacking = {}
-        for name, settings in stores.items():
-            cluster = next((one for one in seen.known if settings.nodes[0] in one.services), None)
-            if cluster is None or cluster.store is None or seen.is_coordinator(cluster):
-                continue
-            if Kind.PUT in driver_for(settings.kind).kinds and covered.isdisjoint(settings.nodes):
-                lacking[name] = suggestions.get(settings.nodes[0], UNTRIED_BACKUP)
-        return lacking
-
     def blanks(self) -> Iterator[str]:
         """Yield a line for each thing that the user has to fill in, with the reason."""
         for name, store in self._stores.items():
@@ -275,7 +276,7 @@ class DescriptionDraft:
             **{key: self._command_lines(key) for key in self._entries},
             "write": itertools.chain(self._command_lines("write"), self._pair_lines()),
             "checks": self._check_lines(),
-            "backups": self._backup_lines(),
+            "backups": self.backups.lines(),
         }
         blocks = ["\n".join(lines) for key, lines in sections.items() if key not in self._taken]
         body = textwrap.indent("\n\n".join(filter(None, blocks)), "  ")
@@ -358,13 +359,6 @@ class DescriptionDraft:
             yield "# Nodes warn about each other all the time, so no log line counts as a detection"
             yield "# until you name it under `checks`. Tests show the lines that could be one."
             yield "only_checks: true"
-
-    def _backup_lines(self) -> Iterator[str]:
-        seen = self._seen
-        nodes = {service for cluster in seen.known for service in cluster.services}
-        jobs = [name for name in seen.backup_jobs if name not in nodes]
-        has_files = any(place.service not in nodes for place in seen.data_places)
-        return backup_lines(self.without_backups(), jobs=jobs, has_files=has_files)
 
     def _copy_lines(self) -> Iterator[str]:
         if self._seen.description.copy:

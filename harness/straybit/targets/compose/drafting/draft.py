@@ -87,8 +87,8 @@ class SuiteDraft:
     def _add_backups(self) -> None:
         for name in self._seen.backed_up:
             self._outline.uses[templates.BACKUP_TESTS].append((name, {"store": json.dumps(name)}))
-        for name in self._description.without_backups():
-            self._outline.omissions.append(f"No test of a backup for {name}: {_NO_BACKUPS}.")
+        for subject in self._description.backups.subjects.values():
+            self._outline.omissions.append(f"No test of a backup for {subject}: {_NO_BACKUPS}.")
 
     @property
     def recovery_budget_s(self) -> int:
@@ -130,7 +130,7 @@ class SuiteDraft:
 
     def _backups_comment(self) -> str:
         """Return the tests that still need the user's commands, as a comment."""
-        if not (names := list(self._description.without_backups())):
+        if not (names := list(self._description.backups.subjects)):
             return ""
         described = list(self._seen.backed_up)
         suffixes = _suffixes([*described, *names])[len(described) :]

@@ -43,9 +43,9 @@ class TriedEndpoint:
 class SuggestedBackup:
     """The keys of an entry in `backups`, or why there are none."""
 
-    backup: str = ""
+    backup: str | Mapping[str, str] = ""
     restore_files: str | Mapping[str, str] = ""
-    restore: str = ""
+    restore: str | Mapping[str, str] = ""
     user: str = ""
     """Who runs them, unless that is root."""
     why_none: str = ""

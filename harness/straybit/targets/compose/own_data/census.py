@@ -24,7 +24,8 @@ MAX_HASHED_BYTES_AT_RISK = 500 * 10**6
 Their bytes show whether a new container makes them again.
 """
 
-_BESIDE_DATABASE = ("", "-wal", "-shm", "-journal")
+DATABASE_ENDINGS = ("", "-wal", "-shm", "-journal")
+"""What follows the path of an SQLite database in the names of its files."""
 _GENERATED_NAME = re.compile(r"[^/]{1,2}|[\d_-]+|[\da-f-]{8,}|[\dA-Z]{26}")
 """The name of a folder for a date, an id, a ULID, or the start of a hash."""
 
@@ -58,7 +59,7 @@ class Census:
     @cached_property
     def files(self) -> dict[str, FileStatus]:
         """The files that are not part of an SQLite database."""
-        parts = {path + ending for path in self.databases for ending in _BESIDE_DATABASE}
+        parts = {path + ending for path in self.databases for ending in DATABASE_ENDINGS}
         return {path: status for path, status in self.all_files.items() if path not in parts}
 
     def point_of(self, path: str) -> str:
@@ -111,7 +112,7 @@ class Census:
 
     def size_of_database(self, path: str) -> int:
         """Return the size of an SQLite database in bytes, including its log."""
-        parts = filter(None, (self.all_files.get(path + one) for one in _BESIDE_DATABASE))
+        parts = filter(None, (self.all_files.get(path + one) for one in DATABASE_ENDINGS))
         return sum(status.size for status in parts)
 
     def last_write_to_database(self, path: str) -> int:
@@ -119,7 +120,7 @@ class Census:
 
         With a write-ahead log, a reader writes, too.
         """
-        parts = filter(None, (self.all_files.get(path + one) for one in _BESIDE_DATABASE))
+        parts = filter(None, (self.all_files.get(path + one) for one in DATABASE_ENDINGS))
         return max((status.written for status in parts), default=0)
 
     def folder_of(self, path: str, is_new: Callable[[str], bool]) -> str:

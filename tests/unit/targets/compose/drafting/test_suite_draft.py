@@ -664,6 +664,59 @@ def test_a_described_backup_is_tested():
     assert re.findall(r"No test of a backup for (\w+)", drafts.omissions) == ["b"]
 
 
+def place_of(kind, path, place=Place.MOUNT, **more):
+    return DataPlace(service="b", kind=kind, path=path, place=place, files=1, size=1, **more)
+
+
+def with_files(*places, **facts):
+    return Drafts({}, callers={"b": TriedCaller(ports=[80])}, data_places=places, **facts)
+
+
+def drafted_backups(drafts):
+    description = YAML(typ="safe").load(uncommented(drafts.description, "# backups:"))
+    return description["x-straybit"]["backups"]
+
+
+def test_sqlite_and_files_get_the_test_of_a_backup():
+    """The backups themselves, a cache and the mount of a single file need none."""
+    drafts = with_files(
+        place_of("sqlite", "/data/app.db"),
+        place_of("folder", "/uploads"),
+        place_of("sqlite", "/backups/app.db"),
+        place_of("folder", "/cache", is_data=False),
+        place_of("folder", "/app.conf", is_single_file=True),
+    )
+    subject = "the SQLite file /data/app.db of b and the files in /uploads of b"
+    assert f"No test of a backup for {subject}: " in drafts.omissions
+    assert '#     with cluster.trial(Disaster("everything"))' in drafts.tests
+    assert "The commands need sqlite3 and tar in the image of b." in drafts.description
+    assert list(drafted_backups(drafts)["everything"]) == ["folder", "backup", "restore_files"]
+
+
+def test_a_single_server_is_backed_up_before_the_files():
+    """One entry has both, since the disaster of everything takes both."""
+    usual = SuggestedBackup(backup="save", restore="load")
+    store = dataclasses.replace(tried("etcd", "a"), backup=usual)
+    drafts = with_files(place_of("folder", "/uploads"), programs={"a": "etcd"}, stores=[store])
+    ((name, entry),) = drafted_backups(drafts).items()
+    assert (name, list(entry["backup"])) == ("everything", ["a", "b"])
+    assert entry["restore"] == {"a": "load"}
+
+
+def test_files_in_no_volume_get_no_commands():
+    """No restore could reach them."""
+    drafts = with_files(place_of("folder", "/uploads", Place.LAYER))
+    assert "First give the files in /uploads of b a named volume." in drafts.description
+    assert drafted_backups(drafts)["everything"]["backup"] == {"b": "COMMAND"}
+
+
+def test_a_described_backup_of_everything_covers_the_files():
+    """Its tests are no comment."""
+    drafts = with_files(place_of("sqlite", "/data/app.db"), backed_up=["everything"])
+    assert "No test of a backup" not in drafts.omissions
+    assert "test_the_backup_restores" in functions_in(drafts.tests)
+
+
 def test_a_broker_gets_no_backup():
     """The test does not support one."""
     drafts = Drafts({}, programs={"a": "nats-server"}, stores=[tried("nats", "a")])
