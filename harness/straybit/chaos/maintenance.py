@@ -141,7 +141,7 @@ class Maintenance:
         return ""
 
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> ImageChange:
-        """Return an upgrade of these nodes."""
+        """Return the change that runs these nodes on another image."""
         raise _needs_containers(fault)
 
     def recreation(self, nodes: Sequence[str], fault: str) -> Recreation:

@@ -58,7 +58,10 @@ class NodeCommands:
 
 @dataclass(eq=False)
 class Site:
-    """A running target. A part that it lacks raises UnsupportedError when it is used."""
+    """The parts of a running target that faults act on, such as its machines and network.
+
+    A part that it lacks raises UnsupportedError when it is used.
+    """
 
     machines: Machines
     network: ClusterNetwork
@@ -162,7 +165,10 @@ class Site:
 
 @runtime_checkable
 class FaultValue(Protocol):
-    """A value that any number of tests can pass to `cluster.trial`, such as `Isolate("eu")`."""
+    """A description of a fault, such as `Isolate("eu")`, that tests pass to `cluster.trial`.
+
+    Any number of tests can share one.
+    """
 
     def bind(self, site: Site) -> Fault | Sequence[Fault]:
         """Return the faults that this value means on a cluster.

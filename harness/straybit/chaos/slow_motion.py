@@ -15,11 +15,14 @@ MAX_FACTOR = 8
 SPIN_S = 0.1
 """The processor time of one measurement. It spans many time slices of the scheduler."""
 MAX_SPINS = 5
-"""The best of this many measurements counts, so that a short burst of load changes nothing."""
+"""How many times the processor's load is measured at most.
+
+The best result counts, so that a short burst of load changes nothing.
+"""
 IDLE_SHARE = 0.75
-"""A thread that gets more of a processor than this has it almost to itself."""
+"""The share of a processor above which a thread has that processor almost to itself."""
 SHARED_SHARE = 0.6
-"""A thread that gets less of a processor than this always competes with another one."""
+"""The share of a processor below which a thread always competes with another one."""
 
 _DURATIONS = {
     "delay": ("delay",),

@@ -33,7 +33,7 @@ class UnjudgedFaults:
         """The state at the start of the test, if the test can change it."""
         self._checkpoint: Checkpoint | None = None
         self.settled_at = -math.inf
-        """No recovery counts from a fault that ended before this time."""
+        """The time before which the end of a fault no longer starts a timed recovery."""
 
     def clear(self) -> None:
         """Forget the checkpoint."""

@@ -65,7 +65,7 @@ class DrawnStep:
 
 
 class _Timing(Enum):
-    """When a fault follows the previous one."""
+    """When a fault begins, relative to the previous one."""
 
     DURING = auto()
     AT_ITS_END = auto()
@@ -143,7 +143,7 @@ def _deck(dice: random.Random, cards: Sequence[T]) -> Iterator[T]:
 
 
 class _Drawer:
-    """Chooses the victims and the times for given kinds."""
+    """Draws the victims and the times of faults of the given kinds."""
 
     def __init__(
         self,

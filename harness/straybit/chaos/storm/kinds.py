@@ -57,7 +57,10 @@ class FaultKind:
     is_usual: bool = False
     """Whether a suite usually has its own test for this kind, as the drafted one does."""
     takes_group: bool = True
-    """Whether the name of a group means all its nodes, and not only its links to other services."""
+    """Whether the fault can take a group's name for all its nodes.
+
+    Otherwise, that name would only mean the group's links to other services.
+    """
     is_solo: bool = False
     """Whether this kind needs a round of its own.
 

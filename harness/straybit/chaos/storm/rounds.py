@@ -30,7 +30,10 @@ CALM_S = 1.0
 UNTIMED_S = 3.0
 """How long the faults of a test's own plan last, if it has no times."""
 QUICK_PROBES = 2
-"""How many good probes in a row follow a quick kill. The next round soon shows a relapse."""
+"""How many good probes in a row end the recovery from a quick kill.
+
+A few are enough, since the next round soon shows a relapse.
+"""
 FIRST_PAUSE_S = 2.0
 """The pause after a round that could not begin. It doubles each time."""
 

@@ -23,7 +23,7 @@ from straybit.chaos.workload.workload_set import on_each_store
 
 AUDIT_INTERVAL_S = 0.3
 MIN_CATCH_UP_S = 2.0
-"""The time for the last writes to arrive, even if the recovery has used up its budget."""
+"""The least time that the last writes get to arrive, even after the recovery's budget."""
 
 
 def await_owed(
@@ -144,7 +144,10 @@ def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
 
 
 def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> None:
-    """Read what the traffic and the test have written. Outdated objects have `budget_s`."""
+    """Read back the S3 objects that the traffic and the test have written.
+
+    An outdated object has `budget_s` to catch up.
+    """
     history = observer.history
     lagging: set[str] = set()
 

@@ -50,7 +50,10 @@ class Deadline:
         return not self.left_s(at)
 
     def is_due(self, at: float) -> bool:
-        """Return whether the time was up by the clock alone. Load is no excuse for harm."""
+        """Return whether the deadline had passed at `at`, without any extension for the load.
+
+        Load is no excuse for harm.
+        """
         return at >= self._since + self._timeout_s
 
     def await_no_problems(

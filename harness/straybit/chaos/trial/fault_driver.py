@@ -193,7 +193,7 @@ class FaultDriver:
         self.go_on()
 
     def _await_telling_reads(self) -> None:
-        """Hold the faults for a slow store, until its promises can have a verdict."""
+        """Keep the faults until a slow store has answered enough reads to judge its promises."""
 
         def is_enough() -> bool:
             self._observer.fetch_log()

@@ -71,7 +71,7 @@ def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float)
 
 
 class _Plain(InstrumentedSystem):
-    """The instruments of a system that only has the released methods."""
+    """Default instruments for a user's system, which only has the methods of `System`."""
 
     probe_advice = "The system's steady() must notice the fault."
 

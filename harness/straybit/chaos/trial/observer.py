@@ -50,7 +50,7 @@ from straybit_faults.receipt import Receipt
 MAX_CLOCK_ERROR_S = 5.0
 """How far outside its trial a receipt's time may be before the proxy's clock counts as wrong."""
 MAX_SAMPLES = 1_000
-"""How many different states from the background are kept between two comparisons."""
+"""How many different states the background sampler may keep between two comparisons."""
 
 
 @dataclass(frozen=True)
@@ -102,7 +102,10 @@ class Observer:
         self.describe_system()
 
     def describe_system(self) -> None:
-        """Update what depends on the flips for which the system was prepared."""
+        """Record in the history what the system says about its replicas, dependents and uploads.
+
+        That depends on the flips for which the system was prepared.
+        """
         history, subject = self.history, self.subject
         replicas = subject.system.application_replicas
         history.application_replicas = None if replicas is None else tuple(replicas)
@@ -392,7 +395,10 @@ class Observer:
         return Deadline(self.subject.clock, timeout_s, since=since, read_load=read_load)
 
     def fetch_conditions(self) -> None:
-        """Update the exits, the load and the clocks. This takes nothing from another observer."""
+        """Update the history's log, exits, load and clocks.
+
+        This takes nothing from another observer.
+        """
         history = self.history
         self.fetch_log()
         self.fetch_exits()

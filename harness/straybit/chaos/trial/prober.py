@@ -43,7 +43,10 @@ Gossip notices a silent peer only after several heartbeats.
 OVERDUE_S = 0.001
 """How long after the end of a budget an extra probe runs, to prove that it was missed."""
 OVERRUN_FACTOR = 2
-"""How many budgets to wait, so that a failure can say how long the recovery really took."""
+"""How many times its budget a trial waits for a recovery.
+
+A failure can then say how long the recovery really took.
+"""
 
 
 class Prober:

@@ -10,7 +10,10 @@ from straybit.target import Late, State, Step
 
 
 class Lacking(dict[str, object]):
-    """The state of a service that lacks these facts. They are lost unless it gets them back."""
+    """A service's state that consists of the facts which the service lacks.
+
+    They count as lost unless it gets them back.
+    """
 
 
 class Unreadable(dict[str, object]):

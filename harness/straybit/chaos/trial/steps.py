@@ -16,7 +16,9 @@ from straybit_faults.flip import Flip
 
 
 class TrialSteps:
-    """Joins faults to a system, and lists them in the history. Flips come first.
+    """The faults of one trial, bound to its system and listed in its history, flips first.
+
+    Flips come first.
 
     `untimed` are the faults that last for the whole block, and `schedule` has the others.
     """

@@ -21,7 +21,7 @@ LOOK_INTERVAL_S = 0.2
 
 @dataclass
 class EarlierTrials:
-    """What the trials so far have left in one running system."""
+    """The damage and the unnoticed flips that earlier trials have left in a running system."""
 
     damage: list[DamagedAnswer] = field(default_factory=list)
     unnoticed_flips: list[str] = field(default_factory=list)

@@ -299,7 +299,10 @@ class Trial(StoreTrial):
         check_detected(findings, by, within_s, system=self._system, until=until)
 
     def _await_detection(self, timeout_s: float, by: str | None) -> None:
-        """Wait for the check, and on a busy machine longer, unless harm shows that it failed."""
+        """Wait until the check `by` detects the fault, harm is proven, or the time is up.
+
+        On a busy machine, the wait is longer.
+        """
         deadline = self._observer.deadline(timeout_s)
         while not self.wait_detected(deadline.left_s(), by):
             self.look()

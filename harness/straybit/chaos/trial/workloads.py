@@ -47,7 +47,10 @@ HURRIED_SEED_TIMEOUT_S = 1.0
 
 @dataclass(frozen=True)
 class WorkloadStart:
-    """Workloads that are running, or why there are none. With `is_doubt`, there is no verdict."""
+    """The result of starting workloads: those that run, or why there are none.
+
+    With `is_doubt`, the trial has no verdict.
+    """
 
     workloads: WorkloadSet | None = None
     why_none: str = ""
@@ -155,7 +158,7 @@ class Workloads:
 
     @property
     def has_unread(self) -> bool:
-        """Whether the last round of a storm has left some earlier data for another one."""
+        """Whether some data of a storm's earlier rounds has yet to be read in another round."""
         return any(workload.has_unread for workload in self.current or ())
 
     def require(self, choice: WorkloadChoice) -> None:

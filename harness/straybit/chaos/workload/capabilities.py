@@ -78,7 +78,7 @@ class TrafficProbe(Capability):
 
     @abstractmethod
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
-        """Return what each round of probes looks for in the steady traffic.
+        """Return the operations that each round of probes expects to see in the steady traffic.
 
         Unless the cluster `is_whole`, a node may lack its peers, so any one node is enough.
         """

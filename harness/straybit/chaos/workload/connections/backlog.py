@@ -44,7 +44,7 @@ class Backlog:
         return max(MIN_PATIENCE_S, PATIENCE_FACTOR * self.delay_s)
 
     def time_for(self, count: int) -> float:
-        """Return how long so many writes may take to show."""
+        """Return how long to wait for `count` writes to show."""
         return PATIENCE_FACTOR * (self.delay_s + count / self.rate)
 
     def add(self, now: float) -> None:
@@ -57,5 +57,5 @@ class Backlog:
         return self._done_at <= now
 
     def excess_s(self, now: float) -> float:
-        """Return how long even a rush must wait before its next write."""
+        """Return how long the next write must wait, even at full speed, to limit the backlog."""
         return max(0.0, self._done_at - now - MAX_BACKLOG_S)

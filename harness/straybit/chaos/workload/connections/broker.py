@@ -120,7 +120,7 @@ class Topics:
         self.current: str | None = None
         """The topic of this test, once it has been created."""
         self.runs: set[str] = set()
-        """The digits with which the keys of each trial on that topic begin."""
+        """The run id of each trial on the current topic, as the digits that begin its keys."""
         self.strays: set[bytes] = set()
         """The values that trials on the current topic have received, although nobody sent them."""
 

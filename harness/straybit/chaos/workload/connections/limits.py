@@ -51,7 +51,10 @@ class Limit:
         return 0.9 if self.unit is Unit.CONNECTIONS else 0.5
 
     def cost_of(self, *, writes: int = 0, size: int = 0, connections: int = 0) -> int:
-        """Return an upper bound for some connections, and some writes of `size` bytes in all."""
+        """Return the most that some connections and writes can use of this limit.
+
+        `size` is the bytes of all the writes together.
+        """
         if self.unit is Unit.CONNECTIONS:
             return connections
         if self.unit is Unit.MESSAGES:

@@ -25,7 +25,7 @@ class Quota:
 
     def __init__(self) -> None:
         self.deleted: set[str] = set()
-        """The keys that may be missing. Each is added before its request is sent."""
+        """The keys that were deleted to make room. Each is added before its request is sent."""
         self.times_full = 0
         self._objects: dict[str, str] = {}
         self._was_in_vain = False

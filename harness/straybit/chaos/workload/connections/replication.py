@@ -40,7 +40,7 @@ class ReplicationLog(ABC):
         """Make the log longer by a write that nobody reads. Return the bytes of its value."""
 
     def trim(self, node: str) -> None:  # noqa: B027 - optional
-        """Let a node drop now what a timer would drop later. Raises EndlessLogError."""
+        """Make a node trim its log now, as a timer would later. Raises EndlessLogError."""
 
     @abstractmethod
     def has_dropped(self, node: str, position: int) -> bool:

@@ -41,7 +41,7 @@ class Inspection:
 
 @dataclass(frozen=True)
 class Spare:
-    """How many more usual writes the load may send, and the limit that decides that."""
+    """How many more usual writes fit into a store, and the name of the limit that decides it."""
 
     writes: float = math.inf
     limit: str = ""

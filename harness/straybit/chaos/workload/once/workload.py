@@ -360,7 +360,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
                 return
 
     def _missed_by(self, log: StoreLog, node: str) -> list[str]:
-        """Return keys that a replica has lacked; if reads are costly, only the first and last."""
+        """Return the keys that a replica has lacked, or just two of them if reads are costly."""
         if node not in self.layout.replicas:
             return []
         lacked = {key for read in log.reads if read.node == node for key in read.missing}

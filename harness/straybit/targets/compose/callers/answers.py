@@ -57,7 +57,7 @@ class PageAnswer:
 
     @property
     def is_plain_not_found(self) -> bool:
-        """Whether it looks like Traefik's answer to a request for which it has no route."""
+        """Whether the answer looks like Traefik's to a request for which it has no route."""
         return self.status == HTTPStatus.NOT_FOUND and self.media_type == "text/plain"
 
     @property

@@ -19,7 +19,7 @@ from operator import and_, or_
 from straybit.targets.compose.callers.requests import Request, RequestLog
 
 START_S = 6.0
-"""How long after its start a service is expected to ask what it will not ask again."""
+"""How long after its start a service may send requests that it will never send again."""
 MAX_SHAPES = 10_000
 
 ConnectionTrace = Counter[str]

@@ -41,7 +41,9 @@ PRIVILEGES = "A copy runs on private disks. One container gets SYS_ADMIN and loo
 
 
 class CopyStarter:
-    """Starts the copies of one seed. A later one has the concessions of the last.
+    """Starts the copies of one seed.
+
+    A later copy leaves out what the last one had to. A later one has the concessions of the last.
 
     Methods raise TargetError and BackendError.
     """
@@ -78,7 +80,7 @@ class CopyStarter:
         on_private_disks: bool,
         before_start: Callable[[ApplicationCopy], None],
     ) -> CopyProject:
-        """Return a copy that runs. The caller must close it.
+        """Start copies until one works, and return it. The caller must close it.
 
         `before_start` is called for each attempt. It can begin work while the copy gets healthy.
         """

@@ -28,7 +28,7 @@ class Load:
     omitted: Mapping[str, int] = field(default_factory=dict)
 
     def without(self, paths: Collection[str]) -> Load:
-        """Return the load that lacks these of its largest files."""
+        """Return this load without some of its largest files."""
         sizes = {path: self.largest[path] for path in paths}
         return Load(
             size=self.size - sum(sizes.values()),

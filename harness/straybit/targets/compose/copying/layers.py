@@ -284,7 +284,10 @@ def _move_addresses(
 
 
 def _pack(members: Iterable[Member]) -> Iterator[bytes]:
-    """Yield an archive in pieces. `tarfile` would need a file as large as the layer."""
+    """Yield a tar archive of these entries in pieces.
+
+    `tarfile` would need a file as large as the layer.
+    """
     for member, content in members:
         yield member.tobuf()
         if content:

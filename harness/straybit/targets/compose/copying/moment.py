@@ -1,15 +1,15 @@
-"""Repeat the readings of some files until they are all of one moment.
+"""Repeat the readings of some files until they all show the same moment.
 
-Each reading tells whether its files have changed since the one before. If all say no, the moment
-is when that round began. A round begins with the *quick* readings, which only look at what keeps
-changing. The *full* readings follow, and ignore what has been appended since the quick ones.
-So an application only has to rest for as long as the quick readings take.
+Each reading tells whether its files have changed since the one before. If all say no, the moment is
+when that round began. A round begins with the *quick* readings, which only look at what keeps
+changing. The *full* readings follow, and ignore what has been appended since the quick ones. So an
+application only has to rest for as long as the quick readings take.
 
-The first quick reading may even find a change, if it has found a moment for its own files.
-That is then the moment of the round, so one file may grow without any rest.
+The first quick reading may even find a change, if it has found a moment for its own files. That is
+then the moment of the round, so one file may grow without any rest.
 
-Disposable files get a few rounds to be of that moment, too, since a program may keep real data
-in /tmp. After that, the readings are no longer strict, and ignore their changes.
+Disposable files get a few rounds to be of that moment, too, since a program may keep real data in
+/tmp. After that, the readings are no longer strict, and ignore their changes.
 """
 
 from __future__ import annotations

@@ -113,7 +113,7 @@ class Seed:
 
     @property
     def has_data(self) -> bool:
-        """Whether a copy gets anything that an application which has never run would lack."""
+        """Whether the seed has any data that an application would lack if it had never run."""
         return bool(self.layers) or any(
             one.is_data and (one.size or one.omitted) for one in self.parts
         )
@@ -124,7 +124,7 @@ class Seed:
 
     @cached_property
     def hidden_files(self) -> list[str]:
-        """A sentence for each folder of a layer at which the compose file now has a mount."""
+        """A warning for each folder whose files a new mount in the compose file would hide."""
         sentences = []
         for name, layer in self.layers.items():
             service = service_of(name)

@@ -25,7 +25,7 @@ def field_types(record: type[msgspec.Struct]) -> dict[str, Any]:
 
 
 def as_meant(value: object, annotation: object, path: Sequence[str]) -> object:
-    """Return a value in the spelling of its type, or unchanged if it has none.
+    """Convert a value to its type's spelling, such as `yes` to True, or return it unchanged.
 
     Raises DescriptionError for a mistake in a record inside it.
     """

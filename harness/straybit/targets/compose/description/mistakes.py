@@ -43,7 +43,7 @@ def _groups_by_service(values: Mapping[str, str], description: Description) -> d
 
 
 def first_programs(command: str) -> list[str]:
-    """Return the programs in the first pipeline of a script, if it cannot do without them.
+    """Return the programs that a script certainly needs: those of its first pipeline.
 
     Later ones may depend on what the script has done by then, such as a change of PATH.
     """

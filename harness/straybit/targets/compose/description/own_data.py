@@ -33,7 +33,7 @@ class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return is_named(path, self.keep)
 
     def is_exempt(self, name: str) -> bool:
-        """Return whether a table may be lost."""
+        """Return whether `exempt` names a table, which may then be lost."""
         return any(name == pattern or fnmatchcase(name, pattern) for pattern in self.exempt)
 
 

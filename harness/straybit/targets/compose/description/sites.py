@@ -21,7 +21,7 @@ UNKNOWN_HOST = "straybit-unrouted.invalid"
 UNKNOWN_FOLDER = "/straybit-unrouted"
 
 _Route = tuple[str, str]
-"""A host and a path. An empty one matches all."""
+"""A route, as a host and a path. An empty host or path matches all."""
 _TRAEFIK_RULE = re.compile(r"traefik\.http\.routers\.[^.]+\.rule", re.IGNORECASE)
 _TRAEFIK_1_RULE = re.compile(r"traefik\.([^.]+\.)?frontend\.rule")
 _CADDY_SITE = re.compile(r"caddy(_\d+)?")

@@ -101,7 +101,9 @@ def _keys_in(readings: Iterable[Reading]) -> _Keys:
 
 
 def is_refilled(before: _Keys, after: _Keys, *, in_original: _Keys) -> bool:
-    """Return whether some old keys are back, and no kind of lasting key is missing.
+    """Return whether an emptied store has been filled again, like a cache.
+
+    Some old keys must be back, and no kind of lasting key may be missing.
 
     Keys are of one kind if they differ only in numbers and ids.
     A lasting key that is back must have its old value, which a counter has not.

@@ -16,7 +16,7 @@ from straybit.quoting import gate
 
 FORMAT = 1
 MAX_OTHER_FOLDERS = 3
-"""How many folders of a service are printed that neither survive, nor are data."""
+"""How many folders of a service are printed among those with neither data nor a volume."""
 
 
 class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
@@ -37,12 +37,12 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def survives(self) -> bool:
-        """Whether it is still there after `down` and `up`."""
+        """Whether the place's files are still there after `down` and `up`."""
         return self.place is Place.MOUNT
 
     @property
     def folder(self) -> str:
-        """Where a volume would keep it."""
+        """The folder at which a volume would keep this data."""
         return dirname(self.path) if self.kind == "sqlite" else self.point or self.path
 
     def __str__(self) -> str:
@@ -55,7 +55,10 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
-    """Yield a line for each. Of the folders without data, only the first few get one."""
+    """Yield a line for each place of data, on whether it survives `down` and `up`.
+
+    Of the folders without data, only the first few get one.
+    """
     others = Counter[str]()
     for one in places:
         if one.survives:
@@ -74,7 +77,7 @@ def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
 
 
 def as_json(places: Sequence[DataPlace]) -> bytes:
-    """Return the list as `init --data-json` writes it."""
+    """Return the places of data as `init --data-json` writes them."""
     entries = []
     for one in gate.mask_data(list(places)):
         entry = msgspec.structs.asdict(one)

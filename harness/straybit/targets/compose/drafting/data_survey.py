@@ -32,7 +32,7 @@ from straybit_faults.disk.conventions import Conventions
 
 
 def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks) -> SeenApplication:
-    """Add where the application keeps its data. Raises BackendError."""
+    """Return `seen` with the places where the application keeps data. Raises BackendError."""
     services = host.services
     jobs = find_backup_jobs(services.application.model)
     # A shared volume counts for the first of its containers.
@@ -59,7 +59,10 @@ def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks)
 
 
 def _find_store(services: ComposeServices, name: str, census: Census) -> Iterator[DataPlace]:
-    """Without a file that marks its folder, each mount counts."""
+    """Yield the folders in which a store's container keeps its data.
+
+    Without a file that marks its folder, each mount counts.
+    """
     pattern = folder_pattern(services.known_store(name))
     matches = filter(None, map(re.compile(pattern).match, census.all_files)) if pattern else ()
     marked = {match[0] for match in matches}

@@ -90,7 +90,7 @@ _UNKNOWN = _Entry(TriedCommand("", "straybit does not know this program"))
 
 
 class DescriptionDraft:
-    """The keys of x-straybit that are missing. Those that are `taken` stand somewhere else."""
+    """A draft of the keys that x-straybit lacks. The `taken` ones stand somewhere else."""
 
     def __init__(self, seen: SeenApplication, taken: Collection[str]) -> None:
         self._seen = seen
@@ -140,7 +140,10 @@ class DescriptionDraft:
         return lacking
 
     def _add_checks(self, store: KnownStore) -> None:
-        """Two stores may use one name for different lines. The later one then gets a prefix."""
+        """Add a store's patterns to `checks`.
+
+        Two stores may use one name for different lines. The later one then gets a prefix.
+        """
         for name, pattern in store.checks.items():
             if self.checks.setdefault(name, pattern) != pattern:
                 self.checks[f"{store.group}-{name}"] = pattern
@@ -156,7 +159,10 @@ class DescriptionDraft:
                 self._add_group(f"{name}-{role.name}", members)
 
     def _add_store(self, cluster: SeenCluster) -> None:
-        """A store has the name of its only service, or of a group that has no strangers."""
+        """Add the entry of `stores` for a cluster, if a driver was tried on it.
+
+        A store has the name of its only service, or of a group that has no strangers.
+        """
         for store in () if "stores" in self._taken else self._seen.stores:
             nodes = store.settings.nodes
             if cluster.store is None or nodes[0] not in cluster.services:
@@ -304,7 +310,7 @@ class DescriptionDraft:
             yield from (f"  {scalar(service)}: {{}}" for service in needed)
 
     def _group_lines(self) -> Iterator[str]:
-        """A store is a group by itself."""
+        """Yield the lines of the key `groups`, without the groups that a store implies."""
         implied = {name: store.settings.nodes for name, store in self._stores.items()}
         groups = {name: nodes for name, nodes in self.groups.items() if implied.get(name) != nodes}
         if groups:
@@ -380,7 +386,7 @@ class DescriptionDraft:
 
 
 def _setting_lines(store: TriedStore) -> Iterator[str]:
-    """Yield what differs from the driver's defaults, and all that decides durability."""
+    """Yield a store's settings that differ from the driver's defaults, or decide durability."""
     settings = store.settings
     defaults = msgspec.structs.asdict(type(settings)(kind="", port=settings.default_port))
     values = msgspec.structs.asdict(settings) | _blank_login(store)

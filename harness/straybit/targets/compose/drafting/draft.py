@@ -24,7 +24,10 @@ _UNKNOWN = "straybit knows no store there"
 _NO_BACKUPS = "`backups` has no commands for it, and only you know how you take one"
 
 START_MARGIN = 2
-"""A start after a crash has more to do, and another machine may be slower."""
+"""How many times its measured start an application gets to recover.
+
+A start after a crash has more to do, and another machine may be slower.
+"""
 BUDGET_STEP_S = 10
 
 
@@ -102,7 +105,7 @@ class SuiteDraft:
 
     @property
     def gaps(self) -> list[str]:
-        """The omissions that a change of the description or the application could close."""
+        """The omitted tests that a change of the description or the application could allow."""
         return [line for line in self.omissions if line not in self._outline.inapplicable]
 
     def source(self) -> str:
@@ -156,7 +159,7 @@ def _as_list(template: str, sentences: Sequence[str]) -> str:
 
 
 def _suffixes(subjects: Sequence[str]) -> list[str]:
-    """Return what tells the names of the same test on these subjects apart."""
+    """Return a suffix for each subject that makes the names of their tests differ."""
     if len(subjects) == 1:
         return [""]
     suffixes = ["_in_" + re.sub(r"\W+", "_", subject) for subject in subjects]

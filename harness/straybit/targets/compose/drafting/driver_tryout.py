@@ -62,7 +62,7 @@ class DriverTryout:
         self._tried: dict[tuple[str, ...], _Result] = {}
         self._cleanup = ExitStack()
         self.shown: dict[str, bytes] = {}
-        """A new id that each container has shown."""
+        """For each container, a newly written id that it has shown."""
 
     def try_data(self, names: Collection[str], own: _Named | None = None) -> None:
         """Log in to these services, and write until each node shows some of that.

@@ -22,7 +22,7 @@ from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.wire import FieldClass
 
 CRC_CHECK = "gossip-crc"
-"""The name that the manual teaches for the check of gossip."""
+"""The name that the manual uses for the pattern of a failed CRC in gossip."""
 
 
 class MessageTests(Family):
@@ -67,7 +67,7 @@ class MessageTests(Family):
             )
 
     def _routine_flip(self, cluster: SeenCluster, classes: Sequence[FieldClass]) -> Flip | None:
-        """Return a flip in a field of the first class that the nodes keep sending."""
+        """Return a flip in a routine message, for the first of the field classes that has one."""
         messages = self._seen.messages_within(cluster)
         survey = LinkSurvey(ports={}, names=NodeNames(self._seen.nodes, self._description.groups))
         for field_class in classes:

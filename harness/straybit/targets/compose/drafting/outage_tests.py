@@ -104,7 +104,7 @@ class OutageTests(Family):
         return f"trial.watch({KILL_S})"
 
     def _kinds_of(self, cluster: SeenCluster) -> frozenset[Kind]:
-        """Return what the driver of a cluster can send."""
+        """Return the kinds of operation that a cluster's driver can send."""
         kind = cluster.store.kind if cluster.store else ""
         return driver_for(kind).kinds if kind else frozenset()
 

@@ -99,7 +99,7 @@ class SuiteOutline:
 
 
 class Family:
-    """Adds related tests to an outline."""
+    """The base of the classes that each add one family of related tests to an outline."""
 
     def __init__(self, outline: SuiteOutline) -> None:
         self._outline = outline

@@ -253,7 +253,7 @@ class PageSearch:
 
 
 def _beside(paths: Iterable[str], file: str) -> Iterator[str]:
-    """Yield a file in each folder above these paths, the outer ones first."""
+    """Yield the path that `file` would have in each folder above these paths, outer ones first."""
     for path in paths:
         folders = path.strip("/").split("/")[:-1]
         for depth in range(1, len(folders) + 1):

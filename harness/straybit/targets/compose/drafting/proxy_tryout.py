@@ -65,7 +65,10 @@ class ProxyTryout:
         self._keys = (make_key(0, number) for number in itertools.count())
         self._known_keys: list[str] = []
         self._fluent: set[tuple[str, int]] = set()
-        """The ports that speak the protocol. MaxScale blocks a host after ten wrong passwords."""
+        """The ports known to speak the store's protocol, which are not probed again.
+
+        MaxScale blocks a host after ten wrong passwords.
+        """
 
     def add_to(self, tried: TriedStore) -> TriedStore:
         """Return the store with its `proxies`, and with a line for each that is left out."""

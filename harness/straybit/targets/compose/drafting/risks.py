@@ -59,7 +59,7 @@ def list_risks(seen: SeenApplication) -> list[str]:
 
 
 def list_precautions(seen: SeenApplication) -> list[str]:
-    """Return the lines that give the data volumes, and that keep it through any change."""
+    """Return advice on giving the data volumes, and on saving the data before any change."""
     folders = [folder for _, folder in _outside_volumes(seen)]
     surveys = filter(None, (store.survey for store in seen.stores))
     lines = []

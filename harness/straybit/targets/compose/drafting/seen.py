@@ -20,7 +20,10 @@ from straybit.targets.compose.evidence.original_data import OriginalData
 from straybit.targets.compose.network.traffic import TEST, link_ends
 
 ROUTINE_S = 3.0
-"""Messages that were sent for a shorter time, such as those of a join, may never come again."""
+"""How long messages must keep coming to count as routine.
+
+Those that were sent for a shorter time, such as those of a join, may never come again.
+"""
 
 
 @dataclass(frozen=True)
@@ -41,13 +44,13 @@ class TriedEndpoint:
 
 @dataclass(frozen=True, kw_only=True)
 class SuggestedBackup:
-    """The keys of an entry in `backups`, or why there are none."""
+    """The suggested keys for a store's entry in `backups`, or why there are none."""
 
     backup: str | Mapping[str, str] = ""
     restore_files: str | Mapping[str, str] = ""
     restore: str | Mapping[str, str] = ""
     user: str = ""
-    """Who runs them, unless that is root."""
+    """The user who runs the commands, unless that is root."""
     why_none: str = ""
 
 
@@ -62,33 +65,39 @@ class TriedStore:
     error: str = ""
     is_rejected: bool = False
     regression: str = ""
-    """What works in the original, and not after a start. Then the settings are not to blame."""
+    """What works in the original store, but not in its restarted copy.
+
+    The driver's settings are then not to blame.
+    """
     has_leader: bool = False
     candidates: int = 0
-    """How many of its nodes may become the leader."""
+    """How many of the store's nodes may become the leader."""
     is_unsupported: bool = False
     """Whether a server needs something that the driver lacks."""
     why_no_copy_test: str = ""
-    """What its running nodes have against a test of a full copy."""
+    """Why the store's running nodes allow no test of a full copy, if they do not."""
     is_forming: bool = False
     """Whether a server has answered that its cluster is not ready."""
     survey: StoreSurvey | None = None
     backup: SuggestedBackup = UNTRIED_BACKUP
     cache_sign: CacheSign | None = None
     fronts: Sequence[str] = ()
-    """The other services that speak its protocol."""
+    """The other services that speak the store's protocol."""
     unused_proxies: Sequence[str] = ()
-    """A sentence for each of those that gets no writes."""
+    """A sentence for each of the `fronts` that gets no writes."""
 
     @property
     def is_cache(self) -> bool:
-        """Whether its description says so, or will."""
+        """Whether the store's description has `cache: true`, or its draft will."""
         return self.settings.cache or bool(self.cache_sign and self.cache_sign.is_certain)
 
 
 @dataclass(frozen=True)
 class TriedCaller:
-    """See `CallerSettings`. The stores of `requests` are given by their first nodes."""
+    """How the tests can check one service, as a draft of its `CallerSettings`.
+
+    The stores of `requests` are given by their first nodes.
+    """
 
     requests: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     pages: Sequence[str] = ()
@@ -96,17 +105,17 @@ class TriedCaller:
     has_healthcheck: bool = False
     is_optional: bool = False
     address: str = ""
-    """The URL at which the visitor reaches it, if it publishes a port for HTTP."""
+    """The URL at which the visitor reaches the service, if it publishes a port for HTTP."""
     unchecked: Sequence[str] = ()
-    """The stores that it may use, and that are not in `requests`."""
+    """The stores that the service may use, and that are not in `requests`."""
     why_unchecked: str = ""
-    """The reason, if there is a special one."""
+    """Why those stores are unchecked, if there is a special reason."""
     unreached_sites: Sequence[Site] = ()
     """For a proxy, a route to each service that has answered none of its `pages`."""
 
     @property
     def is_checked(self) -> bool:
-        """Whether a test can see more than that it runs."""
+        """Whether a test can see more than that the service runs."""
         return not self.is_optional and bool(self.requests or self.ports or self.has_healthcheck)
 
 
@@ -124,7 +133,7 @@ class SeenApplication:
     """What was seen of an application, and tried on it."""
 
     description: Description
-    """What its description already has."""
+    """What the application's description already has."""
     services: Collection[str]
     """All services of the compose file."""
     images: Mapping[str, str]
@@ -162,15 +171,15 @@ class SeenApplication:
     failed: Collection[str] = ()
     """The containers that have exited with an error."""
     backed_up: Collection[str] = ()
-    """The stores, groups and services that its description names under `backups`."""
+    """The stores, groups and services that the description names under `backups`."""
     backup_jobs: Sequence[str] = ()
     """The services that look as if they took backups, also those with a profile."""
     data_places: Sequence[DataPlace] = ()
-    """Where its copy keeps data; first what `down` and `up` lose."""
+    """The places where the copy keeps data, first those that `down` and `up` lose."""
     gaps: Sequence[str] = ()
-    """A sentence for each thing that its copy has lacked."""
+    """A sentence for each thing that the copy has lacked."""
     idle_services: Sequence[str] = ()
-    """The services that its copy has lacked, and that nothing else can miss."""
+    """The services that the copy has lacked, and that nothing else can miss."""
     risks: Sequence[str] = ()
     """Those of the `gaps` that are defects of the application."""
     written_images: Mapping[str, str] = field(default_factory=dict)
@@ -178,7 +187,7 @@ class SeenApplication:
     original: OriginalData = field(default_factory=OriginalData)
     """The user's own containers."""
     start_s: float = 0.0
-    """How long its copy took to start; 0 without one."""
+    """How long the copy took to start, or 0 without a copy."""
 
     @cached_property
     def calls(self) -> list[tuple[str, str]]:
@@ -205,7 +214,10 @@ class SeenApplication:
         return sorted(by_size, key=self.is_coordinator)
 
     def _are_peers(self, caller: str, callee: str) -> bool:
-        """A worker often has the image of its API, but it does not serve the same."""
+        """Return whether two linked services are peers: they call each other, or run alike.
+
+        A worker often has the image of its API, but it does not serve the same.
+        """
         if (callee, caller) in self.calls:
             return True
         if self.images[caller] != self.images[callee]:
@@ -218,7 +230,10 @@ class SeenApplication:
 
     @property
     def drafted_callers(self) -> dict[str, TriedCaller]:
-        """Those for the description. One without a check or a policy may be a slow job."""
+        """The callers that go into the description.
+
+        One without a check or a policy is left out, since it may be a slow job.
+        """
         return {
             name: one
             for name, one in self.callers.items()
@@ -251,7 +266,7 @@ class SeenApplication:
                     yield worker, cluster
 
     def tried_store(self, cluster: SeenCluster) -> TriedStore | None:
-        """Return how the driver of a cluster has fared, if it has one."""
+        """Return the result of trying a cluster's driver, if it has one."""
         return next((one for one in self.stores if one.settings.nodes[0] in cluster.services), None)
 
     def failover_of(self, cluster: SeenCluster) -> FailoverMode | None:

@@ -143,7 +143,7 @@ class StoreUse:
         self.add_causes(name, periods, is_own=True)
 
     def add_causes(self, name: str, periods: Sequence[Period], *, is_own: bool = False) -> bool:
-        """Add what a check of a service has caused, and return whether that was anything new."""
+        """Add the requests that checking a service has caused, and return whether any was new."""
         if not self._ways:
             return False
         LIVE.pause(max(0.0, periods[-1][1] + 1.5 * SETTLE_S - LIVE.now()))
@@ -160,7 +160,7 @@ class StoreUse:
         return self._kinds[name, store] <= {SUBSCRIBE, ANY}
 
     def has_unreached_store(self, name: str) -> bool:
-        """Return whether a page of this service could show more than is known."""
+        """Return whether a service, or one behind it, has a store that no check reaches yet."""
         pairs = ((other, store) for other in self.behind(name) for store in self._stores_of(other))
         return any(self._is_unreached(*pair) for pair in pairs)
 

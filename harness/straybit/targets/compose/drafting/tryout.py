@@ -44,7 +44,7 @@ class CommandTryout:
         self._keys = map(partial(make_key, secrets.randbits(32)), itertools.count())
         self._acknowledged: list[str] = []
         self.shown: dict[str, bytes] = {}
-        """A new id that each container's `read` has printed."""
+        """For each container, a newly written id that its `read` has printed."""
 
     def results(self) -> dict[str, dict[str, TriedCommand]]:
         """Return the commands that were tried, by key and service."""

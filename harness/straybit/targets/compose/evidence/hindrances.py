@@ -26,7 +26,7 @@ class HindranceSearch:
         self._blocked_before: Mapping[str, Sequence[str]] = {}
 
     def begin_trial(self) -> None:
-        """Note the blocked calls of an application that works."""
+        """Note the hosts that the working application has called in vain before the trial."""
         self._blocked_before = self._blocked_hosts()
 
     def _blocked_hosts(self) -> Mapping[str, Sequence[str]]:

@@ -14,7 +14,7 @@ MAX_SEPARATE = 4
 _DISPOSABLE_FOLDERS = ("/dev", "/run", "/var/run", "/var/cache")
 """The folders that the file system standard allows to be emptied."""
 _DISPOSABLE_NAMES = ("__pycache__", "hsperfdata_", "docker-init", ".s.PGSQL.")
-"""How the names of Python's cache, the JVM's counters, `init: true` and a socket begin."""
+"""The prefixes of disposable files: Python's cache, JVM counters, `init: true`, a socket."""
 _DISPOSABLE_ENDINGS = (".pid", ".sock")
 
 

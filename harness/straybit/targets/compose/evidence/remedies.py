@@ -176,7 +176,7 @@ def _explain_store(
 
 
 def _explain_services(history: TrialHistory, callers: Mapping[Risk, str]) -> Iterator[Cause]:
-    """Name the blocked calls of those that stay down, and explain the other failed `callers`."""
+    """Yield the blocked calls of services that stay down, and the causes of other `callers`."""
     hindrances = history.hindrances if Risk.NO_RECOVERY in callers else ()
     blocked = {short_name(one.node): one for one in hindrances if one.hosts}
     for hindrance in blocked.values():

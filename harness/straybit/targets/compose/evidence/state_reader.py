@@ -25,7 +25,7 @@ class ExpectedLines:
     """
 
     all_in_time: bool
-    """Whether a missing line has to come back."""
+    """Whether a line that is missing now must come back in time."""
     all_now: bool = False
     """Whether a missing line is wrong at once."""
     no_more: bool = False

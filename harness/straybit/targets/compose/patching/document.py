@@ -137,7 +137,7 @@ class Document:
         return self._choose([text], path, change)
 
     def _choose(self, texts: Iterable[str], path: Path, change: Callable[[Any], Any]) -> Document:
-        """Return the first of some texts that means the same, but for one change at a path."""
+        """Return the first edited text that differs in meaning only by one change at a path."""
         wanted = _changed(self._root.meaning, path, change)
         reason = _UNUSUAL
         for text in texts:

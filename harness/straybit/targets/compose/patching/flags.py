@@ -17,7 +17,7 @@ _VALUE = re.compile(r"\w+$")
 
 
 def add_flag(stack: Stack, flag: StoreFlag, image_command: Sequence[str]) -> Stack:
-    """Return the files with a flag, if the service's command is the server itself.
+    """Return the files with a flag added to a service's command, if that is the server.
 
     A shell or a script might ignore the flag. The official images pass on a command of flags.
     """

@@ -30,7 +30,10 @@ _HEALTHY = "service_healthy"
 def write_change(  # noqa: PLR0911 - one for each kind of change
     stack: Stack, change: Change, image_commands: Mapping[str, Sequence[str]]
 ) -> Stack:
-    """Return the files with a change. `image_commands` has the `CMD` of each service's image."""
+    """Return the files with one change applied.
+
+    `image_commands` has the `CMD` of each service's image.
+    """
     match change:
         case RestartPolicy():
             return _set(stack, change.service, "restart", change.policy)

@@ -50,7 +50,7 @@ def spell_after_colon(value: Value, step: str) -> Iterator[str]:
 
 
 def as_parsed(value: Value) -> Any:  # noqa: ANN401 - like `Node.meaning`
-    """Return what a value means once it is written."""
+    """Return a value as the parser will read it back once it is written."""
     if isinstance(value, bool):
         return json.dumps(value)
     if isinstance(value, Mapping):

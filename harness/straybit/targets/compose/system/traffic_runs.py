@@ -51,7 +51,7 @@ class _TrafficStatus:
     has_recovered: bool = True
     """Whether the traffic has passed since the last trial or fault of a service began."""
     was_disturbed: bool = False
-    """Whether a fault other than a flip may have left a node behind."""
+    """Whether a fault other than a flip may have left a node lagging behind."""
     wrong_answers: list[Answer] = field(default_factory=list)
     """The last wrong answers during the recovery."""
 
@@ -168,7 +168,7 @@ class TrafficRuns:
     # -- the state ---------------------------------------------------------------------------------
 
     def golden(self) -> State:
-        """Return the state without any damage."""
+        """Return the state as it reads without damage: no differences for any service."""
         return {service: {} for service in self._services.baseline_states}
 
     def read_state(self) -> State:

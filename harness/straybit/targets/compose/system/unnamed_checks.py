@@ -28,7 +28,10 @@ _PLACEHOLDER = "PATTERN"
 
 
 def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
-    """Yield lines of advice about one receiver and one damaged node. Raises BackendError."""
+    """Yield advice on patterns for `checks`, about one receiver and one damaged node.
+
+    Raises BackendError.
+    """
     findings = TrialFindings(history)
     description = host.services.description
     named = {*description.checks, *description.notices, *S3_CHECKS}

@@ -32,7 +32,7 @@ class LostWrites:
     losses: Mapping[str, Sequence[FileLoss]] = field(default_factory=dict)
     """What a power failure has taken from each container."""
     shrunk: Collection[KeptFile] = ()
-    """The files of the way that are shorter than before the trial."""
+    """The files that keep writes, and are shorter than before the trial."""
     has_lost_old: bool = False
     had_full_disk: bool = False
     harmed_stores: Collection[str] = ()
@@ -41,7 +41,7 @@ class LostWrites:
     is_unreadable: bool = False
     """Whether the reads of the keys have only failed, which only a damaged file explains."""
     uses_celery: bool = False
-    """Whether the worker of the way runs Celery."""
+    """Whether the worker that finishes the writes runs Celery."""
     suggest_volumes: SuggestVolumes = suggest_volumes
 
     def diagnose(self) -> Cause | None:

@@ -52,7 +52,7 @@ class Appearance:
     network_keys: Mapping[str, str]
 
     def shows(self, labels: Mapping[str, str]) -> bool:
-        """Return whether a container of the copy with these labels is one of a service."""
+        """Return whether the view shows a container with these labels: one of a known service."""
         return labels.get(ONE_OFF) == "False" and labels.get(SERVICE) in self.model["services"]
 
     def describe_container(self, actual: Json) -> Json:
