@@ -53,7 +53,7 @@ class Backlog:
             self._done_at = max(now, self._done_at) + 1 / (UTILIZATION * self.rate)
 
     def is_done(self, now: float) -> bool:
-        """Return whether the next steady write is due."""
+        """Return whether the workers should have caught up, so that the next write is due."""
         return self._done_at <= now
 
     def excess_s(self, now: float) -> float:

@@ -37,7 +37,10 @@ _SINGLE_DOLLAR = re.compile(rf"\$\$|\${_VARIABLE}", re.ASCII)
 _DOUBLE_DOLLAR = re.compile(rf"\$\$(?:{_VARIABLE})?", re.ASCII)
 _WITHOUT_DEFAULT = re.compile(r"\$\$|\$(?:([a-z_]\w*)|\{([a-z_]\w*)\})", re.ASCII | re.IGNORECASE)
 _NEEDING_VALUE = re.compile(rf"{_WITHOUT_DEFAULT.pattern}|\$\{{[^}}]*\}}", re.ASCII | re.IGNORECASE)
-"""Also matches a whole `${A:-$B}`, without a name: it works without B if A is set."""
+"""Matches a variable that needs a value.
+
+It also matches a whole `${A:-$B}`, without a name: that works without B if A is set.
+"""
 _PROBE_KEY = f"{KEY}-variables"
 _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
 
@@ -136,7 +139,10 @@ def _describe_unset(command: str, unset: Collection[str]) -> str:
 
 
 def _is_surely_variable(name: str, command: str) -> bool:
-    """Return False if a name may be the end of a password or a cookie with a dollar sign."""
+    """Return whether a `$NAME` in a command is surely a variable.
+
+    Otherwise, it may be the end of a password or a cookie with a dollar sign.
+    """
     signs = [rf"\$\{{{name}\}}", rf"(?<![\w$])({name}=|(for|read) {name}\b)"]
     if re.fullmatch(r"[A-Z][A-Z_]+\d?", name):
         signs.append(rf"(?<!\w)\${name}\b")

@@ -25,7 +25,7 @@ from straybit.targets.compose.description.unusable import misspelling_of
 
 @dataclass(frozen=True)
 class DescriptionFile:
-    """The file at `path`, which describes the services of `compose_files`.
+    """A description in a file of its own at `path`, for the services of `compose_files`.
 
     `source` is its content, with the variables as they are written.
     """

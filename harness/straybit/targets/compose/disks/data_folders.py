@@ -19,7 +19,10 @@ ROOT = "/"
 
 @dataclass(frozen=True, order=True)
 class DataFolder:
-    """A folder with data, and the `point` at which a volume would keep it. `ROOT` can have none."""
+    """A folder with data, and the mount `point` at which a volume would keep it.
+
+    The folder `ROOT` can have no volume.
+    """
 
     path: str
     point: str

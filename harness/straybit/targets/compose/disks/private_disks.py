@@ -59,7 +59,7 @@ class PrivateDisks:
         self._links: dict[str, str] = {}
         self.covers = covers
         self._has_record = False
-        """Whether the volume exists whose label says that the others are covered."""
+        """Whether the marker volume exists, whose label says that the others are covered."""
         guardian.set_undo(_UNDO_KEY, [Removal(self._run)])
         try:
             self._create()
@@ -150,7 +150,7 @@ def _refusal(error: EngineError) -> VolumeRefusedError:
 
 
 def run_of(project: str) -> str:
-    """Return the name of the run of a project's disks."""
+    """Return the run label of a project's private disks."""
     return f"straybit-{project}-disks"
 
 

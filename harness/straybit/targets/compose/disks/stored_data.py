@@ -51,7 +51,7 @@ class DataReader:
     """The body of the one object of the workload that this reader reads."""
 
     def read(self, rotten: bytes) -> RotRead:
-        """Read the data, and say how that ended."""
+        """Read the damaged data through the node, and return the result."""
         try:
             return RotRead(self.node, self.compare(rotten))
         except ChecksumError as error:

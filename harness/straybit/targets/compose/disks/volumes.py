@@ -104,7 +104,7 @@ def _has_subpath(container: ContainerDetails, volume: str) -> bool:
 
 
 def _describe_foreign(volume: Mapping[str, Any], application: ContainerGroup) -> str:
-    """Return what a volume is, or "" if it is a plain one of this application."""
+    """Return a phrase for a volume that is not a plain one of this application, or else ""."""
     if volume["Driver"] != "local" or volume.get("Options"):
         return "a volume with a driver or options, and so may be a folder of the host or a share"
     if RUN in (volume.get("Labels") or {}):  # straybit has made it for a copy

@@ -95,7 +95,7 @@ class SuiteDraft:
 
     @property
     def recovery_budget_s(self) -> int:
-        """The budget that the slowest of the stores needs, and a start of the whole application."""
+        """The recovery budget that covers the slowest store, and a start of the application."""
         clusters = self._seen.clusters
         budgets = [cluster.store.recovery_budget_s for cluster in clusters if cluster.store]
         failovers = filter(None, map(self._seen.failover_of, clusters))

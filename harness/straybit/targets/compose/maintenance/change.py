@@ -1,4 +1,4 @@
-"""What an upgrade and a change of members have in common."""
+"""The base class of upgrades, and of nodes that join or leave."""
 
 from __future__ import annotations
 

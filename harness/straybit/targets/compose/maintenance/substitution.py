@@ -1,4 +1,4 @@
-"""What an upgrade has in common with `down` and `up`: nodes run in new containers."""
+"""Run nodes in new containers, as both an upgrade and `down` and `up` do."""
 
 from __future__ import annotations
 
@@ -55,13 +55,13 @@ class Substitution(ClusterChange, Examiner):
             )
 
     def _switch(self, name: str) -> None:
-        """Let the name of a stopped container stand for its substitute."""
+        """Move a stopped container's name to the new container that replaces it."""
         with DeferredSignals():
             self._replaced[name] = self._services.details[name]
             self._services.switch(name, self._staged.pop(name))
 
     def diagnose(self) -> Cause | None:
-        """Return which data the new containers have not got, if any. Ask after the last start."""
+        """Return the cause if the new containers lack data. Call this after the last start."""
         return self._diagnosis
 
     @cached_property

@@ -151,7 +151,7 @@ class ApplicationData:
         return [*databases, *files]
 
     def watch_update(self) -> UpdateWatch:
-        """Read all values and files before a trial with an update."""
+        """Read all values and files before an update, and return the watch that compares them."""
         stores = [store for store in self._stores if store.data.has_values]
         return ApplicationUpdate(self._services, self, stores=stores, names=self._names)
 

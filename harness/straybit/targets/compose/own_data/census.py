@@ -27,7 +27,7 @@ Their bytes show whether a new container makes them again.
 DATABASE_ENDINGS = ("", "-wal", "-shm", "-journal")
 """What follows the path of an SQLite database in the names of its files."""
 _GENERATED_NAME = re.compile(r"[^/]{1,2}|[\d_-]+|[\da-f-]{8,}|[\dA-Z]{26}")
-"""The name of a folder for a date, an id, a ULID, or the start of a hash."""
+"""Matches a folder that is named after a date, an id, a ULID, or the start of a hash."""
 
 
 @dataclass(frozen=True)

@@ -68,7 +68,10 @@ class SqliteFile:
         )
 
     def read_bytes(self, path: str) -> bytearray:
-        """Return one of its files in the present container. Raises OSError and BackendError."""
+        """Return a file of this database from the current container.
+
+        Raises OSError and BackendError.
+        """
         services = self.services
         return read_file(services.application.engine, services.inspect(self.name), path)[1]
 
@@ -143,7 +146,11 @@ class DatabaseWatch:
 
     @cached_property
     def _missing_log(self) -> MissingLog | None:
-        """Only the first comparison after a restore comes before the application makes a log."""
+        """The write-ahead log that a restore has left out, if there is one.
+
+        It is cached, since only the first comparison after a restore comes before the application
+        makes a new log.
+        """
         with suppress(OSError, BackendError):
             return self._log_watch.inspect_restored() if self._log_watch else None
         return None

@@ -22,7 +22,7 @@ from straybit_faults.disk.census_protocol import FileStatus
 from straybit_faults.disk.conventions import Conventions, log_of
 
 MAX_FOLDERS = 20
-"""How many folders a history has for each ruling."""
+"""How many folders with the same ruling a history lists at most."""
 SAME_BYTES = "a new container makes the same bytes again"
 
 
@@ -74,7 +74,7 @@ class Disposal:
     must_keep: Callable[[str], bool]
 
     def find_fates(self) -> Iterator[tuple[str, FileFate]]:
-        """Yield each file that is not as it was."""
+        """Yield each file that has changed or gone, with its fate."""
         return self.before.find_fates(self.after)
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:

@@ -36,7 +36,7 @@ class FileHistory:
         self._weeded: set[str] = set()
 
     def add(self, census: Census) -> FilesBefore:
-        """Return what is known of the files of the latest census."""
+        """Learn from a new census, and return what is known about its files before a trial."""
         last, self._last = self._last or census, census
         changed = (path for path, now in census.files.items() if last.files.get(path, now) != now)
         self._restless.update(changed)
@@ -77,7 +77,10 @@ class FilesBefore:
         return self.is_restored or self.census.point_of(path) in after.discarded
 
     def find_fates(self, after: Aftermath) -> Iterator[tuple[str, FileFate]]:
-        """Yield each file that is not as it was, unless the application has only written to it."""
+        """Yield each file that has changed or gone, with its fate.
+
+        A file that the application has only written to is left out.
+        """
         for path in self.census.files:
             is_owed = path in self.resting or self.census.point_of(path) in after.discarded
             if is_owed and (fate := self._fate_of(path, after)):

@@ -154,7 +154,10 @@ class FileWatch:
         *,
         now: Census | None = None,
     ) -> Judgement:
-        """Decide what has become of these files. Raises BackendError."""
+        """Compare the files with those `before`, and judge each one that has changed or gone.
+
+        Raises BackendError.
+        """
         census = before.census
         with self.open_reader() as reader:
             look = partial(self._look, before, reader, new_disposal, now)

@@ -27,7 +27,7 @@ MAX_FILES = 1_000_000
 MAX_DATABASES = 20
 """The most SQLite databases of one container. Any others are compared as plain files."""
 SETTLE_S = 5.0
-"""How long a database is read again and again, until it is the same twice."""
+"""How long to keep reading a database until two reads are the same."""
 
 
 class FileReader:

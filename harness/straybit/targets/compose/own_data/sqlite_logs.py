@@ -9,7 +9,10 @@ from straybit.engine.state.readers.sqlite_image import ReadFile, has_newer_log
 
 
 class LogWatch:
-    """Reads the database at `path` just before a disaster. Methods raise OSError."""
+    """Notices whether a restore of an SQLite file lacks its write-ahead log.
+
+    It reads the database at `path` just before a disaster. Methods raise OSError.
+    """
 
     def __init__(self, path: str, read_file: ReadFile) -> None:
         self._path = path
@@ -19,7 +22,10 @@ class LogWatch:
         self._needs_log = has_newer_log(main_file, read_file(f"{path}-wal"))
 
     def inspect_restored(self) -> MissingLog | None:
-        """Return what the restored database lacks. The application must not have written yet."""
+        """Return a record of the write-ahead log that the restored database lacks, if any.
+
+        The application must not have written yet.
+        """
         if not self._needs_log or self._read_file(f"{self._path}-wal"):
             return None
         if not (main_file := self._read_file(self._path)):

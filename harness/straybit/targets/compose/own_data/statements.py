@@ -29,7 +29,7 @@ _VERBS = {
     Edits(updated=MANY): re.compile(rb"(?i)UPDATE\b"),
     Edits(removed=MANY, drops=1): re.compile(rb"(?i)(?:DROP|ALTER|RENAME)\b"),
 }
-"""What a request with each of these words may do."""
+"""A pattern for the SQL verbs of each kind of edit."""
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 _PART = rb"""(?:"[^"\0]+"|`[^`\0]+`|[\w$\x80-\xff]+)"""
 _NAME = rb"%s(?:\.%s)*" % (_PART, _PART)

@@ -47,7 +47,7 @@ class StoreInspector:
         self._memory_limits = memory_limits
         self._say = say
         self._unseen: dict[str, OSError] = {}
-        """The questions that have got no full answer."""
+        """The error for each question that the nodes have not answered in full."""
         self._objections: dict[str, str] = {}
         self._has_seen_all = False
         """Whether all nodes have answered once. From then on, a silent one keeps its answer."""

@@ -146,7 +146,7 @@ class DrivenStore:
         return self._run.nodes
 
     def node_behind(self, proxy: str, port: int) -> StoreNode[Any]:
-        """Return whichever node a port of the user's proxy leads to."""
+        """Return a store node that stands for whichever server a proxy's port leads to."""
         address = partial(self._services.routes.current, proxy, port)
         return replace(self.nodes[0], name=proxy, address=address, is_proxy=True, incarnation=int)
 

@@ -93,7 +93,7 @@ def _with_originals(
 def _reaching(
     copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> Iterator[tuple[list[StoreNode[Any]], Callable[[str, float], Driver[Any, Any]]]]:
-    """Yield the originals of these nodes, and the function that connects to one."""
+    """Yield the original's counterparts of these nodes, and a function that connects to one."""
     driver = driver_for(copies[0].settings.kind)
     with _open_route(services) as route:
         run: StoreRun[Any] = StoreRun()

@@ -155,7 +155,7 @@ class EngineView:
             raise
 
     def explain_refusals(self) -> dict[str, str]:
-        """Return a clause for each service that the view has refused, also after `close`."""
+        """Return a clause for each service that sent a refused request, also after `close`."""
         if self._agent is not None:
             try:
                 self._refusals = self._agent.ask(protocol.ListRefusals(), list[Refusal])

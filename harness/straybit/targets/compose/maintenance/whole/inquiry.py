@@ -33,7 +33,7 @@ from straybit_faults.disk.traces import PROCESS_FILE_ENDINGS, is_named_for_proce
 
 
 class Inquiry:
-    """The experiments after a fault that has started the services of a copy."""
+    """Finds out by experiments why a service does not work after a fault has started it."""
 
     def __init__(
         self, system: ComposeSystem, copy: ApplicationCopy, *, follows_depends_on: bool

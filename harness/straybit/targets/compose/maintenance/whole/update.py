@@ -122,7 +122,7 @@ class ServiceUpdate(ApplicationChange):
         return {link.caller for link in (*links, *proxies.direct()) if link.callee == self._service}
 
     def _callers_of_old(self, within_s: float) -> set[str]:
-        """Return the services that have reached a placeholder."""
+        """Return the services that have called the updated service's old address."""
         called_by = set[str]()
         for agent in self._placeholders:
             with suppress(BackendError, VolumeRefusedError):  # a later fault may have ended it

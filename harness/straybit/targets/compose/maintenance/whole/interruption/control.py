@@ -30,7 +30,10 @@ _PRIORITY = ("--cap-add=SYS_NICE", "--cpu-shares=262144")
 
 
 def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentProcess:
-    """Start the agent on all that a copy can write to. It ends with the test."""
+    """Start the agent of an interrupted update, with all volumes that a copy can write to.
+
+    The agent ends with the test.
+    """
     disks = system.disks
     mounts = (mount for summary in copy.summaries() for mount in summary.mounts)
     volumes = sorted({mount.name for mount in mounts if mount.name and mount.is_writable})

@@ -30,7 +30,7 @@ class KillPoint:
 
 @dataclass(frozen=True, kw_only=True)
 class SqlKill:
-    """A kill between the statement `last`, and the one that was `held`.
+    """A kill of a migration between its statement `last`, and the one that was `held`.
 
     The counts are those of the killed start. `statements` has only those that change something.
     """

@@ -52,7 +52,7 @@ class Migrators:
         self._since = 0.0
 
     def note_up(self) -> None:
-        """Get ready for an `up`, which waits until the engine has reported each expected start."""
+        """Note the state before an `up`, and expect the starts that the engine will report."""
         containers = self._containers
         self._starts = {name: containers.starts(name) for name in self.names}
         self._since = LIVE.now()

@@ -19,7 +19,7 @@ from straybit_faults.wire import Direction
 RUNNING_KINDS = ("query", "execute")
 """The kinds of messages with which a client of PostgreSQL or MySQL runs a statement."""
 READS = "SELECT *"
-"""The identities of the requests that are never held."""
+"""The pattern for the requests that only read, which the proxy never holds."""
 MAX_UNMATCHED = 1_000
 
 _UNKNOWN = -1

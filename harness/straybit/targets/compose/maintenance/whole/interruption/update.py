@@ -115,7 +115,7 @@ class InterruptedUpdate(ApplicationChange):
 
 
 class _Course:
-    """The starts of one update. Methods raise BackendError and ProxyError."""
+    """Runs the starts of one interrupted update. Methods raise BackendError and ProxyError."""
 
     def __init__(
         self,
