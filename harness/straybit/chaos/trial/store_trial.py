@@ -118,7 +118,7 @@ class StoreTrial(Phases):
         self._expect_promise(Promise.FRESH_READS)
 
     def expect_fresh_listings(self) -> None:
-        """Check that no listing of S3 missed a write that was acknowledged before it began.
+        """Check that no S3 listing missed a write or delete acknowledged before it began.
 
         This needs `workload="mixed"`.
         """
