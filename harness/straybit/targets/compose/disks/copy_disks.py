@@ -54,7 +54,7 @@ class CopyDisks:
         self.guardian = guardian
         self.volumes = volumes
         self.save_points: Callable[[], Mapping[str, str]] = dict
-        """Returns where the data of some containers will be; see `DrivenStore`."""
+        """A function that returns the mount point to which each node saves when it stops."""
         self.cut_numbers = itertools.count()
         self.is_damaged = False
         """Whether a fault has changed the copy's files or containers."""
