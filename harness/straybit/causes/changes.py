@@ -5,8 +5,9 @@ A change is never free YAML, so a program can apply it. A remedy's sentences quo
 
 from __future__ import annotations
 
+import itertools
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 import msgspec
 
@@ -143,6 +144,12 @@ class StoreCommand(msgspec.Struct, frozen=True, tag="command"):
 
 KeepingStep = CarryFolder | StoreCommand
 """What must happen before the `up` that applies the changes, or else that loses data."""
+
+
+def free_name(stem: str, taken: Collection[str]) -> str:
+    """Return a name for a volume: the stem, with a number if that is taken."""
+    numbered = (f"{stem}-{number}" for number in itertools.count(2))
+    return next(name for name in itertools.chain([stem], numbered) if name not in taken)
 
 
 def list_additions(changes: Sequence[Change]) -> Iterator[str]:

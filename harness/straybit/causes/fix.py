@@ -5,7 +5,17 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterable
 from dataclasses import dataclass
 
-from straybit.causes.changes import Change, Dependency, KeepingStep, NamedVolume, StoreFlag, Tmpfs
+from msgspec.structs import replace
+
+from straybit.causes.changes import (
+    Change,
+    Dependency,
+    KeepingStep,
+    NamedVolume,
+    StoreFlag,
+    Tmpfs,
+    free_name,
+)
 
 
 @dataclass(frozen=True)
@@ -22,7 +32,7 @@ class Fix:
         steps: dict[KeepingStep, None] = {}
         for part in parts:
             for change in part.changes:
-                changes.setdefault(_identify_setting(change), change)
+                changes.setdefault(_identify_setting(change), _set_apart(change, changes.values()))
             steps |= dict.fromkeys(part.steps)
         return cls(tuple(changes.values()), tuple(steps))
 
@@ -36,6 +46,14 @@ class Fix:
         kept = Fix(tuple(change for change in self.changes if change in changes))
         steps = (step for step in self.steps if step.service in kept.services)
         return Fix(kept.changes, tuple(steps))
+
+
+def _set_apart(change: Change, earlier: Iterable[Change]) -> Change:
+    """Return a volume with a name of its own. Two remedies choose the same for /a/b and /a-b."""
+    if not isinstance(change, NamedVolume):
+        return change
+    taken = [other.name for other in earlier if isinstance(other, NamedVolume)]
+    return replace(change, name=free_name(change.name, taken))
 
 
 def _identify_setting(change: Change) -> Hashable:

@@ -71,3 +71,10 @@ def test_a_fix_without_a_change_lacks_its_steps():
     """The patch may have refused it."""
     fix = Fix((VOLUME, RestartPolicy("db")), (CARRY,))
     assert fix.limited_to([RestartPolicy("db")]) == Fix((RestartPolicy("db"),))
+
+
+def test_two_folders_never_share_a_volume():
+    """The remedies of two failures know nothing of each other."""
+    other = replace(VOLUME, point="/data.")
+    fix = Fix.merge([Fix((VOLUME,)), Fix((other,)), Fix((VOLUME, other))])
+    assert fix.changes == (VOLUME, replace(other, name="web-data-2"))

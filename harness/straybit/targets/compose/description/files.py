@@ -12,6 +12,7 @@ from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 from ruamel.yaml.reader import Reader, ReaderError
 
+from straybit.quoting.dollars import unescape_dollars
 from straybit.targets.compose.description.env_files import read_env_file
 
 FOR_KEY = "x-straybit-for"
@@ -70,7 +71,7 @@ def locate_described(description: Path, value: object) -> list[Path]:
     """
     names = value if isinstance(value, list) and value else [value]
     folder = description.resolve().parent
-    paths = [Path(os.path.normpath(folder / str(name or "").replace("$$", "$"))) for name in names]
+    paths = [Path(os.path.normpath(folder / unescape_dollars(str(name or "")))) for name in names]
     required = without_override(paths)
     return [path for path in paths if path in required or path.exists()]
 

@@ -8,6 +8,7 @@ import textwrap
 from collections.abc import Iterable, Iterator
 
 from straybit.quoting import gate
+from straybit.quoting.dollars import escape_dollars
 
 COMMENT_WIDTH = 94
 
@@ -18,7 +19,7 @@ def scalar(value: str | int) -> str:
     """Return a value as compose must find it in a file."""
     if isinstance(value, str) and _PLAIN_SCALAR.fullmatch(value):
         return value
-    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
+    return escape_dollars(json.dumps(value, ensure_ascii=False))
 
 
 def sequence(names: Iterable[str | int]) -> str:
@@ -41,4 +42,4 @@ def script_lines(name: str, script: str) -> Iterator[str]:
 
 def escaped_lines(script: str) -> list[str]:
     """Return its lines as a compose file has them."""
-    return script.replace("$", "$$").splitlines()
+    return escape_dollars(script).splitlines()

@@ -6,11 +6,10 @@ Files that are in no volume are moved by the steps of `saving_steps.py`.
 
 from __future__ import annotations
 
-import itertools
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 
-from straybit.causes.changes import CarryFolder, HostName, NamedVolume, list_additions
+from straybit.causes.changes import CarryFolder, HostName, NamedVolume, free_name, list_additions
 from straybit.causes.records import Remedy
 from straybit.targets.compose.disks.data_folders import ROOT
 from straybit.targets.compose.disks.volumes import point_around
@@ -68,15 +67,10 @@ def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[Name
                 point, existing = around, first.anonymous.get(around, "")
                 is_tmpfs = around in first.in_memory
         stem = re.sub("[^A-Za-z0-9]+", "-", f"{service}-{point}")
-        name = _free_name(stem, {*original.volume_names, *(one.name for one in volumes.values())})
+        name = free_name(stem, {*original.volume_names, *(one.name for one in volumes.values())})
         volume = NamedVolume(service, point, name, existing=existing, replaces_tmpfs=is_tmpfs)
         volumes.setdefault((service, point), volume)
     return list(volumes.values())
-
-
-def _free_name(stem: str, taken: Collection[str]) -> str:
-    numbered = (f"{stem}-{number}" for number in itertools.count(2))
-    return next(name for name in itertools.chain([stem], numbered) if name not in taken)
 
 
 def _list_caveats(

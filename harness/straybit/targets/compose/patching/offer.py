@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import shlex
 import shutil
+import stat
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -45,13 +46,19 @@ class Offer:
     @property
     def command(self) -> str:
         """What the user types, in the current folder."""
+        commands = self._list_patch_commands() if self.patch.diff else ()
+        return " && ".join(map(shlex.join, [*commands, ["sh", str(SCRIPT)]]))
+
+    def _list_patch_commands(self) -> Iterator[list[str]]:
         folder, patch = os.path.relpath(self.root), os.path.relpath(PATCH, self.root)
-        if shutil.which("git"):
-            words = ["git", *(("-C", folder) if folder != "." else ()), "apply", patch]
-        else:
-            words = ["patch", *(("-d", folder) if folder != "." else ()), "-p1", "-i", patch]
-        script = f"sh {SCRIPT}"
-        return f"{shlex.join(words)} && {script}" if self.patch.diff else script
+        if not shutil.which("git"):
+            yield ["patch", *(("-d", folder) if folder != "." else ()), "-p1", "-i", patch]
+            return
+        yield ["git", *(("-C", folder) if folder != "." else ()), "apply", patch]
+        for path in (self.root / name for name in self.patch.files):
+            mode = stat.S_IMODE(path.stat().st_mode)
+            if not mode & stat.S_IROTH:  # git writes a new file, which everybody may read
+                yield ["chmod", f"{mode:o}", os.path.relpath(path)]
 
     def describe(self) -> Iterator[str]:
         """Yield the lines about it, once it is saved. Those to copy are indented."""
