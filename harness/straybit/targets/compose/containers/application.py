@@ -133,6 +133,11 @@ class Application(ContainerGroup):
         what = "the compose file cannot be read" + (f" ({names})" if names else "")
         return FileReader([*self._options, *more_options], self._files_read, what)
 
+    @property
+    def files_read(self) -> Sequence[Path]:
+        """The files that compose reads, in its order, with any default override."""
+        return self._files_read
+
     def omitted_override(self) -> Path | None:
         """Return the override file that a plain `docker compose up` would add to `files`."""
         override = default_override(self._given_files[0]) if self._given_files else None

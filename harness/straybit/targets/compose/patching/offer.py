@@ -87,7 +87,7 @@ class Offer:
 
 def prepare_offer(application: Application, fix: Fix, unsaved: UnsavedData) -> Offer:
     """Return the offer for the user's own application. Raises OSError and EngineError."""
-    paths = application.files
+    paths = application.files_read
     root = Path(os.path.commonpath([Path.cwd(), *(path.parent for path in paths)]))
     if root != Path.cwd():
         root = Path(os.path.commonpath([path.parent for path in paths]))
