@@ -256,7 +256,10 @@ class Application(ContainerGroup):
         dollars.refuse_mistakes(source, self._files_read, look_up)
 
     def _look_up_variables(self, names: Collection[str]) -> dollars.Variables:
-        """Compose looks for its default files only as long as none is named."""
+        """Ask compose for the values of some variables.
+
+        The files are named, since compose looks for its default ones only as long as none is.
+        """
         defaults = [] if self._options else [f"--file={file}" for file in self._files_read]
         return dollars.look_up_variables(self._reader(*defaults), names)
 
@@ -346,7 +349,7 @@ class Application(ContainerGroup):
 
 
 def _merge(models: Sequence[Model]) -> Model:
-    """Return one model for the same files with different profiles."""
+    """Merge the models that the same compose files have with different profiles."""
     merged = dict(models[0])
     for kind in ("services", "networks", "volumes", "configs", "secrets"):
         merged[kind] = {name: one for model in models for name, one in model.get(kind, {}).items()}

@@ -77,7 +77,7 @@ def locate_described(description: Path, value: object) -> list[Path]:
 
 
 def without_override(files: Sequence[Path]) -> list[Path]:
-    """Return `files` without the one that compose adds to the first by default."""
+    """Return the compose files without the override that compose adds to the first by default."""
     overrides = _possible_overrides(files[0])
     return [file for file in files if file not in overrides]
 

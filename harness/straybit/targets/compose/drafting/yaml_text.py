@@ -16,7 +16,7 @@ _PLAIN_SCALAR = re.compile(r"(?!(?:true|false|null)$)[a-z][\w.-]*", re.IGNORECAS
 
 
 def scalar(value: str | int) -> str:
-    """Return a value as compose must find it in a file."""
+    """Return a value as YAML for a compose file, with quotes and `$$` where it needs them."""
     if isinstance(value, str) and _PLAIN_SCALAR.fullmatch(value):
         return value
     return escape_dollars(json.dumps(value, ensure_ascii=False))
@@ -41,5 +41,5 @@ def script_lines(name: str, script: str) -> Iterator[str]:
 
 
 def escaped_lines(script: str) -> list[str]:
-    """Return its lines as a compose file has them."""
+    """Return the lines of a script as a compose file has them, with `$$` for each `$`."""
     return escape_dollars(script).splitlines()

@@ -31,7 +31,10 @@ _IGNORE = FOLDER / ".gitignore"
 
 @dataclass(frozen=True, kw_only=True)
 class Offer:
-    """A `patch` whose names are relative to `root`. The `fix` has only the changes in it."""
+    """A patch and a script that apply a fix, as they are offered to the user.
+
+    The names in `patch` are relative to `root`. The `fix` has only the changes in the patch.
+    """
 
     root: Path
     patch: Patch
@@ -45,7 +48,7 @@ class Offer:
 
     @property
     def command(self) -> str:
-        """What the user types, in the current folder."""
+        """The command that the user types in the current folder to apply the fix."""
         commands = self._list_patch_commands() if self.patch.diff else ()
         return " && ".join(map(shlex.join, [*commands, ["sh", str(SCRIPT)]]))
 
@@ -61,7 +64,7 @@ class Offer:
                 yield ["chmod", f"{mode:o}", os.path.relpath(path)]
 
     def describe(self) -> Iterator[str]:
-        """Yield the lines about it, once it is saved. Those to copy are indented."""
+        """Yield the lines that tell the user about the saved offer. Those to copy are indented."""
         if self.fix.changes:
             if self.patch.diff:
                 yield f"{PATCH} adds this to {' and '.join(self.patch.files)}:"
@@ -74,7 +77,10 @@ class Offer:
         yield from self.patch.describe_refused()
 
     def save(self) -> None:
-        """Write its files into the current folder, instead of any earlier ones. Raises OSError."""
+        """Write the patch and the script into the current folder, instead of earlier ones.
+
+        Raises OSError.
+        """
         remove_offer()
         if not self.fix.changes:
             return
@@ -86,7 +92,10 @@ class Offer:
 
 
 def prepare_offer(application: Application, fix: Fix, unsaved: UnsavedData) -> Offer:
-    """Return the offer for the user's own application. Raises OSError and EngineError."""
+    """Return the patch and the script of a fix for the user's own application.
+
+    Raises OSError and EngineError.
+    """
     paths = application.files_read
     root = Path(os.path.commonpath([Path.cwd(), *(path.parent for path in paths)]))
     if root != Path.cwd():
