@@ -5,7 +5,6 @@ Tests run it on loopback, and in a container. Each of its `flaws` is a planted d
 
 import html
 import json
-import os
 import secrets
 import threading
 from contextlib import contextmanager
@@ -188,7 +187,3 @@ def running_notebook(*flaws):
         finally:
             notebook.shutdown()
             thread.join()
-
-
-if __name__ == "__main__":
-    Notebook(("", 8000), os.environ.get("FLAWS", "").split(",")).serve_forever()

@@ -121,6 +121,8 @@ def _resolve(host: str) -> str:
 def _pass_on(address: str, port: int, client: socket.socket, *_: object) -> None:
     with suppress(OSError), socket.create_connection((address, port), CONNECT_TIMEOUT_S) as host:
         host.settimeout(None)
+        for end in (host, client):  # or a message in two parts would wait for an acknowledgement
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         replies = threading.Thread(target=_copy, args=(host, client), daemon=True)
         replies.start()
         _copy(client, host)

@@ -13,8 +13,9 @@ from typing import TypeVar
 
 import aiohttp
 
+from straybit_faults.visit.protocol import VisitError
 from straybit_faults.visit.records import ID, NAME, Section, Visit
-from straybit_faults.visit.session import Session, VisitError
+from straybit_faults.visit.session import Session
 
 T = TypeVar("T")
 
@@ -89,8 +90,7 @@ class Replayer:
             written, _ = await session.follow("write", self._new_values(id))
         except VisitError as error:
             # Some applications answer 500 to a session that they do not know.
-            is_down = error.stop.kind != "reply" or error.stop.status in (502, 503, 504)
-            if self._session is session and not is_down:
+            if self._session is session and not error.stop.is_unreached:
                 self._session = None
             raise
         return written
@@ -117,7 +117,9 @@ class Replayer:
 async def _open_client() -> aiohttp.ClientSession:
     """An application's certificate is not for the address of its copy, so none is verified."""
     return aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(ssl=False, keepalive_timeout=KEEP_IDLE_S, ttl_dns_cache=0),
+        connector=aiohttp.TCPConnector(
+            ssl=False, keepalive_timeout=KEEP_IDLE_S, use_dns_cache=False
+        ),
         cookie_jar=aiohttp.DummyCookieJar(),
         skip_auto_headers=["Content-Type"],
         max_field_size=1 << 16,  # such as a long Content-Security-Policy

@@ -7,13 +7,12 @@ import base64
 import re
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Literal
 
 import aiohttp
-import msgspec
 from yarl import URL
 
 from straybit_faults.visit.bodies import build_body, build_path
+from straybit_faults.visit.protocol import Stop, VisitError
 from straybit_faults.visit.records import Request, Section, Visit
 from straybit_faults.visit.replies import Reply, find_mismatch, take_value
 from straybit_faults.visit.templates import fill
@@ -24,29 +23,6 @@ MAX_EXCERPT_LENGTH = 2000
 
 _MARKUP = re.compile(r"<(script|style)\b.*?</\1>|<[^>]*>", re.DOTALL | re.IGNORECASE)
 _MAX_SCANNED_LENGTH = 50_000
-
-
-class Stop(msgspec.Struct, frozen=True):
-    """The request at which a visit has stopped. `index` counts from 0 within its section.
-
-    `reason` continues a sentence about that request, such as `got 500, and not 200`.
-    `excerpt` is the beginning of the reply without its markup. Both may have secrets.
-    """
-
-    section: Section
-    index: int
-    kind: Literal["reply", "connection", "timeout"]
-    reason: str
-    status: int = 0
-    excerpt: str = ""
-
-
-class VisitError(Exception):
-    """A request has failed, or its reply was not as expected."""
-
-    def __init__(self, stop: Stop) -> None:
-        super().__init__(f"request {stop.index + 1} of `{stop.section}` {stop.reason}")
-        self.stop = stop
 
 
 class Session:
@@ -89,7 +65,8 @@ class Session:
                 reason = f"got no reply within {REQUEST_TIMEOUT_S:g} s"
                 raise VisitError(Stop(section, index, "timeout", reason)) from None
             except (aiohttp.ClientError, OSError, ValueError) as error:
-                raise VisitError(Stop(section, index, "connection", _describe(error))) from None
+                reason = _describe(error, self._visit.address)
+                raise VisitError(Stop(section, index, "connection", reason)) from None
             if reason := _judge(request, reply, values, own):
                 stop = Stop(section, index, "reply", reason, reply.status, excerpt_of(reply.text))
                 raise VisitError(stop)
@@ -107,6 +84,7 @@ class Session:
             headers=headers,
             data=body or None,
             allow_redirects=False,
+            server_hostname=self._address.host if self._server.startswith("https") else None,
         ) as response:
             content = await _read_body(response)
         self._jar.update_cookies(response.cookies, page)
@@ -159,9 +137,9 @@ def _judge(request: Request, reply: Reply, values: Mapping[str, str], taken: dic
     return ""
 
 
-def _describe(error: Exception) -> str:
+def _describe(error: Exception, address: str) -> str:
     if isinstance(error, aiohttp.ClientConnectorError):
-        return "found no server"
+        return f"found no server at {address}"
     if isinstance(error, aiohttp.ClientConnectionError | ConnectionError):
         return "lost its connection without a reply"
     if isinstance(error, aiohttp.ClientError):

@@ -25,6 +25,7 @@ COMMANDS = {
     "report": "write the files of any run again, or merge several runs",
     "diff": "compare two pytest runs, or two campaigns",
     "replay": "repeat a finding of any run, by its trial id or its flip id",
+    "prove": "try your visits, or `write` and `read`, without a fault",
     "list": "list the names that other commands take",
     "sweep": "remove the containers and temporary files that a killed run left behind",
     "snapshot": "restore or discard the snapshot of volumes that a killed run left behind",

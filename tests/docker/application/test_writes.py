@@ -332,17 +332,17 @@ REFUSING = SERVE.replace('500, ""', '403, "<p>Log in first.</p>"')
         (
             f"answer = lambda request: request.path\n{SERVE}",
             {"read": "curl web:8000/search/$$ID"},
-            "prints an id that was never written.*\n.*\n`read` has printed: /search/sbdata",
+            "shows an id that was never written.*\n.*\n`read` has printed: /search/sbdata",
         ),
         (
             f"answer = lambda request: request.path\n{SERVE}",
             {"read": 'curl "web:8000$$WRITTEN"'},
-            "prints an id that was never written",
+            "shows an id that was never written",
         ),
         (
             f"ids = []\nadd = ids.append\nlist_all = lambda _: ids[-10:]\n{ROUTES}",
             {},
-            "If `read` prints only one page of a list, let it ask for one id",
+            "shows only 10 of .* like one page of a list. Let it ask for one id",
         ),
     ],
     ids=["refused", "echo", "echo of a path", "page"],

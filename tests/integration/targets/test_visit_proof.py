@@ -39,7 +39,7 @@ def test_a_good_visit_is_proved_on_few_connections(text):
     with running_notebook() as notebook:
         proof = prove(text, notebook)
     assert proof.writes >= 12
-    assert notebook.login_count == 3
+    assert notebook.login_count == 5
     assert notebook.connection_count < len(notebook.requests) / 3
     assert {headers["Host"] for _, _, headers, _ in notebook.requests} == {"localhost:8000"}
 
@@ -52,6 +52,7 @@ def test_a_good_visit_is_proved_on_few_connections(text):
         (NOTES.replace("Welcome", "Go"), [], Flaw.REQUEST, "does not show 'Go back'"),
         (NOTES.replace("notes/{{note}}", "setting"), [], Flaw.UNSEEN, "It shows: default"),
         (NOTES.replace("notes/{{note}}", "search?{{ID}}"), [], Flaw.ECHO, "never written"),
+        (NOTES, ["hides refusals"], Flaw.HIDDEN_REFUSAL, "even without a login"),
         (LIST, ["pages"], Flaw.PAGED, "only 25 of"),
         (NOTES, ["replaces"], Flaw.OVERWRITTEN, "edits: true"),
         (SETTING.replace("edits: true\n", ""), [], Flaw.OVERWRITTEN, "edits: true"),
@@ -59,7 +60,7 @@ def test_a_good_visit_is_proved_on_few_connections(text):
         (LIST, ["loses some"], Flaw.LOST, "The application loses writes without any fault"),
         (NOTES.replace("notes/{{note}}", "notes/1?{{note}}"), [], Flaw.MIXED_UP, "other writes"),
     ],
-    ids=range(11),
+    ids=range(12),
 )
 def test_the_proof_says_where_it_stopped_and_why(text, defects, flaw, words):
     """It tells a mistake in the visit from a defect of the application."""

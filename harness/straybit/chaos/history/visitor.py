@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from pathlib import PurePath
 
 APPLICATION = "the application"
 """The name of the dependent that the visitor probes: the whole application."""
@@ -14,6 +15,15 @@ _NAME = re.compile(rf"{VISITOR}(?:/(?P<subject>[\w.-]+))?")
 def names_visitor(name: str) -> bool:
     """Return whether a name is that of the visitor, or of one of its pairs of commands."""
     return bool(_NAME.fullmatch(name))
+
+
+def name_visit(file: str, *, is_alone: bool) -> str:
+    """Return the node of a visit: `visitor/upload` for visit-upload.yaml.
+
+    That of visit.yaml is the visitor itself, if no commands have this name.
+    """
+    subject = re.sub(r"[^\w.-]+", "-", PurePath(file).stem).removeprefix("visit-")
+    return VISITOR if subject == "visit" and is_alone else f"{VISITOR}/{subject}"
 
 
 def name_store(node: str) -> str:

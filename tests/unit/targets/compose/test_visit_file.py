@@ -78,6 +78,13 @@ def test_a_mistake_is_named_with_its_line(old, new, line, words):
     assert words in str(error.value)
 
 
+def test_the_example_of_the_manual_is_a_visit():
+    """It has every section."""
+    page = (Path(__file__).parents[4] / "docs/reference/visit.md").read_text()
+    example = page[page.index("format: 1\n") :].partition("```")[0]
+    assert parse_visit(example, FILE).visit.pages[0].expect.shows == ("My first note",)
+
+
 def test_a_variable_without_a_value_is_named():
     """An empty password would only show as a login that fails."""
     with pytest.raises(TargetError, match=r"NOTEBOOK_PASSWORD\} in line 7 of visit.yaml has no"):

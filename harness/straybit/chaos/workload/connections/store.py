@@ -128,6 +128,8 @@ class Store:
     """How hard it is written, beyond a few writes a second through each node."""
     backlog: Backlog | None = None
     """Only if its one node stands for a whole application, which may use any other store."""
+    may_lose_login: bool = True
+    """Whether a fault may end the session of that node, whose reads then show nothing."""
     probed_kinds: Collection[Kind] = ()
     """The kinds that the system's own probes of health send through every node."""
     doubtful_kinds: Collection[Kind] = ()

@@ -160,7 +160,8 @@ class BacklogAudit:
         if layout.late.keys() != missing and self._confirmed_at < self._progress_at:
             self._confirmed_at = now
             return True  # a job may have been finished just before the search
-        if self._is_stalled(missing) and self._has_recovered and not self._backlog.has_workers:
+        may_be_blind = self._keys.store.may_lose_login and not self._backlog.has_workers
+        if may_be_blind and self._has_recovered and self._is_stalled(missing):
             layout.why_blind = _BLIND
         if not (self._has_recovered and layout.late and stalled_s < HELD_S):
             return False

@@ -288,7 +288,10 @@ class UniqueKeys(UniqueValues):
         """Return whatever was listed, and raise the client's errors."""
         with self.store.connection(recorder.node) as connection:
             if self.path.reads_singly:
-                read_each(keys, partial(self._get_from_every_server, recorder, connection))
+                read = partial(self._get_from_every_server, recorder, connection)
+                count = min(connection.reads_at_once, len(keys))
+                shares = [keys[first::count] for first in range(count)]
+                on_each(partial(read_each, read=read), shares, self.clock)
                 return {}
             request = List(None if is_all else tuple(keys))
             values = recorder.read(request, keys, BatchReader.of(connection).read)

@@ -12,14 +12,16 @@ cause, and the pages of a front have caused the requests of the services behind 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
 
+from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.gaps import Gap
-from straybit.chaos.history.problems import Problem, sentences
+from straybit.chaos.history.problems import Problem, ProblemKind, sentences
 from straybit.chaos.history.visitor import APPLICATION, VISITOR
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import await_no_problems
@@ -49,9 +51,18 @@ _PROBE = "callers"
 
 
 class CallerWatch:
-    """Methods raise BackendError and ProxyError."""
+    """Methods raise BackendError and ProxyError.
 
-    def __init__(self, services: ComposeServices, links: ComposeLinks) -> None:
+    Each of `visits` returns what fails in a session that began after the given time.
+    """
+
+    def __init__(
+        self,
+        services: ComposeServices,
+        links: ComposeLinks,
+        visits: Sequence[Callable[[float], str]] = (),
+    ) -> None:
+        self._visits = visits
         self._services = services
         self._recorder = links
         self._health = ContainerHealth(services)
@@ -93,6 +104,10 @@ class CallerWatch:
 
     @property
     def _has_visitor(self) -> bool:
+        return bool(self._visits) or self._has_visitors_command
+
+    @property
+    def _has_visitors_command(self) -> bool:
         return self._services.is_visitor(VISITOR) and VISITOR in self._services.description.healthy
 
     @cached_property
@@ -120,7 +135,9 @@ class CallerWatch:
             await_servers(services, services.start_timeout_s)
         self.prepare()
         for name, reason in self._broken.items():
-            key = f"healthy.{VISITOR}" if name == APPLICATION else f"callers.{service_of(name)}"
+            key = f"callers.{service_of(name)}"
+            if name == APPLICATION:
+                key = "that" if self._visits else f"healthy.{VISITOR}"
             raise TargetError(f"Without any fault, {reason}. Make it work, or change {key}.")
 
     def prepare(self) -> None:
@@ -135,7 +152,7 @@ class CallerWatch:
                 self._note(check.name, self._bring_back(check, since))
         if self._has_visitor:
             timeout_s = RECENT_S if APPLICATION in self._broken else self._services.start_timeout_s
-            with waiting_for("the visitor's `healthy` to pass", timeout_s):
+            with waiting_for("the application to serve the visitor", timeout_s):
                 self._note(APPLICATION, _await(self._ask_visitor, timeout_s))
         for check in self._needed:
             check.learn_pages()
@@ -204,8 +221,14 @@ class CallerWatch:
         for check in self._needed:
             check.visit_pages()
 
-    def _ask_visitor(self) -> list[Problem]:
-        return list(filter(None, [self._health.failure_of(VISITOR)]))
+    def _ask_visitor(self, since: float = 0.0) -> list[Problem]:
+        if self._has_visitors_command and (problem := self._health.failure_of(VISITOR)):
+            return [problem]
+        if self._visits:  # a service may have restarted by itself, after the end of the fault
+            with suppress(BackendError):  # its container is gone
+                since = max(since, *map(self._services.started_at, self._services.names))
+        failures = filter(None, (find_failure(since) for find_failure in self._visits))
+        return [Problem(ProblemKind.UNHEALTHY, failure, output=failure) for failure in failures]
 
     # -- after its faults --------------------------------------------------------------------------
 
@@ -215,7 +238,9 @@ class CallerWatch:
         probes = [self._probe(one, one.find_absence, is_symptom=one.is_telling) for one in checks]
         probes += [self._probe(one, one.find_failures) for one in checks]
         if self._has_visitor and APPLICATION not in self._broken:
-            probes.append(HealthProbe("healthy", self._ask_visitor, dependent=APPLICATION))
+            probes.append(
+                HealthProbe("healthy", partial(self._ask_visitor, since), dependent=APPLICATION)
+            )
         probes += [
             self._probe(one, partial(self._find_missing_requests, one, since), is_symptom=False)
             for one in checks

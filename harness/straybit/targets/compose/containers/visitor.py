@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
 from straybit.backends.containers.containers import Containers
 from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.exec_stream import ExecStream
 from straybit.chaos.history.visitor import VISITOR
+from straybit.targets.compose.containers.replaying import PROGRAM, VisitorReplayer
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
+from straybit_faults.visit.protocol import Setup
 
 _WITH_STRICT_CURL = ("prepare", "write", "read")
 _STRICT_CURL = r"""
@@ -38,6 +42,15 @@ class Visitor(Containers):
         self._containers = {VISITOR: id}
         self.add([VISITOR])
         self._shells = ContainerShells(engine, self)
+        self._start_replayer = partial(
+            ExecStream, engine, id, PROGRAM, environment={}, has_input=True, separates_errors=True
+        )
+        self._replayers: list[VisitorReplayer] = []
+
+    def replay(self, setup: Setup) -> VisitorReplayer:
+        """Return the replayer of a visit, which ends with the visitor."""
+        self._replayers.append(VisitorReplayer(self._start_replayer, setup))
+        return self._replayers[-1]
 
     def run(self, command: UserCommand) -> str:
         """See `ContainerShells.run`. A browser's "Copy as cURL" quotes for bash."""
@@ -48,5 +61,7 @@ class Visitor(Containers):
 
     def close(self) -> None:
         """End its shells."""
+        for replayer in self._replayers:
+            replayer.close()
         self._shells.close()
         super().close()

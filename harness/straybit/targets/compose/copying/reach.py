@@ -16,6 +16,7 @@ from straybit.targets.compose.copying.addresses import address_variables
 from straybit.targets.compose.copying.attempts import IN_PLACE
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.description.reach import describe_reach
+from straybit.targets.compose.writes.visits import read_visits
 
 F = TypeVar("F")
 
@@ -55,6 +56,8 @@ def require_copy(application: Application, description: Description) -> None:
         raise TargetError(
             "`prepare` would change your own data. Remove either it or `copy: false`."
         )
+    if description.visits:
+        raise TargetError("`visits` would change your own data. Remove either it or `copy: false`.")
     for key, commands in description.commands.items():
         if any(map(names_visitor, commands)) and VISITOR not in application.model["services"]:
             raise TargetError(
@@ -65,6 +68,7 @@ def require_copy(application: Application, description: Description) -> None:
 def check_reach(application: Application, description: Description, *, has_function: bool) -> None:
     """Warn of `may_call`. Raise TargetError for commands that would go to the original."""
     require_copy(application, description)
+    list(read_visits(application, description))  # a mistake in their files needs no copy
     if not description.copy:
         if description.may_call:
             announce("`may_call` has no effect with `copy: false`.")

@@ -86,7 +86,7 @@ class CopyStarters:
             seed.image,
             disk=seed.size + private_bytes,
             calls_outside=bool(description.may_call),
-            has_writes=any(map(names_visitor, description.write)),
+            has_writes=bool(description.visits) or any(map(names_visitor, description.write)),
         )
         starter.may_concede = False
         handover = Handover(key=key, starter=_pack(starter), removal=seed.removal)

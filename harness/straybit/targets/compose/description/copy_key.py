@@ -11,7 +11,7 @@ from ruamel.yaml.error import YAMLError
 from straybit.targets.compose.description.files import default_override, described_files, read_text
 from straybit.targets.compose.description.links import Model
 
-_WRITE_KEY = re.compile(r"""(?s)x-straybit.*\bwrite["']?\s*:""")
+_WRITE_KEY = re.compile(r"""(?s)x-straybit.*\b(write|visits)["']?\s*:""")
 
 
 def asks_for_copy(file: Path) -> bool:
@@ -32,11 +32,11 @@ def _allows_copy(content: Model) -> bool:
 
 
 def may_have_writes(file: Path) -> bool:
-    """Return False if neither this description nor its compose file has the key `write`."""
+    """Return False if neither this description nor its compose file has `write` or `visits`."""
     try:
         content = YAML(typ="base").load(read_text(file))
         described = content.get("x-straybit") or {}
-        if "write" in described or "<<" in described:
+        if not {"write", "visits", "<<"}.isdisjoint(described):
             return True
         return any(_WRITE_KEY.search(read_text(one)) for one in described_files(file))
     except (YAMLError, TypeError, AttributeError):  # the start of a test reports it

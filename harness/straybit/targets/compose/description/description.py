@@ -12,7 +12,7 @@ import msgspec
 
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.visitor import VISITOR, names_visitor
+from straybit.chaos.history.visitor import VISITOR, name_visit, names_visitor
 from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
@@ -87,6 +87,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `exclude` has the tables that are not compared, with the wildcards of a shell.
     `write` has commands that store the id `$ID`, and succeed if that was acknowledged.
     `read` has commands that print every stored id. That of the visitor may ask for only one.
+    `visits` has the files of the visits that the visitor replays, relative to the description.
     `put`, `get` and `delete` have commands that store `$VALUE` under `$KEY`, print it, remove it.
     `leader` has commands that succeed only in the leader.
     `keeps_data_for` is the age, such as `40s`, from which the ids of `write` may expire.
@@ -136,6 +137,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     own_data: dict[str, OwnDataSettings] = {}
     accept_gaps: tuple[str, ...] = ()
     up_at_boot: bool = False
+    visits: str | tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -164,6 +166,12 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         }
 
     @property
+    def visit_files(self) -> list[tuple[str, str]]:
+        """The node that stands for each visit, such as `visitor/upload`, with its file."""
+        names = [self.visits] if isinstance(self.visits, str) else self.visits
+        return [(name_visit(name, is_alone=VISITOR not in self.write), name) for name in names]
+
+    @property
     def driven(self) -> dict[str, StoreSettings]:
         """The store of each service that has a driver."""
         return {service: store for store in self.stores.values() for service in store.nodes}
@@ -187,7 +195,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def has_store(self) -> bool:
         """Whether it tells the workload how to write."""
-        return bool(self.s3 or self.write or self.put or self.stores)
+        return bool(self.s3 or self.write or self.put or self.stores or self.visits)
 
     @property
     def describes_cluster(self) -> bool:
@@ -229,6 +237,7 @@ _EXAMPLES = {
     "own_data": own_data.EXAMPLE,
     "accept_gaps": "[service:proxy]",
     "up_at_boot": "true",
+    "visits": "[visit.yaml]",
 }
 """The form of each key's value, for error messages."""
 
@@ -308,6 +317,7 @@ def _combine(model: Model, overrides: Description) -> Description:
         only_checks=in_file.only_checks,
         accept_gaps=in_file.accept_gaps,
         up_at_boot=in_file.up_at_boot,
+        visits=in_file.visits,
     )
     _validate(description, model)
     return description

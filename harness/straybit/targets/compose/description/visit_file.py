@@ -22,6 +22,7 @@ from ruamel.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
 from straybit.targets.compose.description.files import decode_yaml
+from straybit_faults.visit.protocol import Stop
 from straybit_faults.visit.records import (
     FORMAT,
     ID,
@@ -32,7 +33,6 @@ from straybit_faults.visit.records import (
     Upload,
     Visit,
 )
-from straybit_faults.visit.session import Stop
 from straybit_faults.visit.templates import ENCODINGS, Placeholder, fill, placeholders_in
 
 MAX_EXCERPT_WORDS = 16

@@ -16,7 +16,13 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.data_commands import command_clients
 from straybit.targets.compose.system.host import ComposeHost
-from straybit.targets.compose.system.visitor_commands import visitors_stores
+from straybit.targets.compose.system.visitor_commands import command_pairs, store_of
+from straybit.targets.compose.writes.clients import ApplicationClient
+from straybit.targets.compose.writes.proof import (
+    PATIENCE_S,
+    blame_missing_writes,
+    require_plain_refusal,
+)
 
 NEEDS_RESET = (
     "`reset` erases the workload's data, and `traffic` cannot be repeated without it. "
@@ -95,12 +101,24 @@ class ComposeData:
         """Find the stores that stand for the application, once all its services work."""
         for store in self._deferred:
             self._add_application(store)
-        for store, pair in visitors_stores(self._host.services):
+        services = self._host.services
+        clients = {**command_pairs(services, services.description), **self._host.visits}
+        for node, client in clients.items():
             try:
-                self._add_application(store)
-                pair.require_no_echo()
+                self._add_client(node, client)
             except TargetError as error:
-                raise TargetError("\n".join([str(error), *pair.quote_outputs()])) from None
+                raise TargetError("\n".join([str(error), *client.quote_outputs()])) from None
+        self._host.learn_visited_links()
+
+    def _add_client(self, node: str, client: ApplicationClient) -> None:
+        store, pair = store_of(node, client, self._host.services.description.keeps_data_s)
+        require_plain_refusal(client, PATIENCE_S)
+        try:
+            self._add_application(store)
+        except TargetError:
+            blame_missing_writes(client)
+            raise
+        pair.require_no_echo()
 
     def _add_application(self, store: Store) -> None:
         self._host.writes.learn(store)

@@ -19,11 +19,11 @@ from straybit.chaos.workload.connections.keys import (
     KeyConnection,
 )
 from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S, Store
-from straybit.chaos.workload.values import count_values, find_changed_values, value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.writes.pairs import values_in
 
 MIN_TIMEOUT_S = 3.0
 """Each command that times out takes a new shell, which is slow."""
@@ -99,13 +99,6 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
             if time.monotonic() - began >= self.timeout_s:
                 raise TimeoutError(str(error)) from None
             raise
-
-
-def values_in(output: str, keys: Collection[str]) -> CountedValues:
-    """Return what `read` has shown. A changed id counts even if the right one is there, too."""
-    counts = count_values(output)
-    values = {key: value_of(key) for key in counts}
-    return CountedValues(values | find_changed_values(output, keys), counts)
 
 
 def _with_variables(command: str, **variables: str) -> str:

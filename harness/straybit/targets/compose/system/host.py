@@ -41,6 +41,7 @@ from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.node_logs import NodeLogs
 from straybit.targets.compose.writes.application import ApplicationWrites
 from straybit.targets.compose.writes.tracker import IdTracker
+from straybit.targets.compose.writes.visits import VisitProbe, find_reached_links, open_visits
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -78,7 +79,9 @@ class ComposeHost(TargetHost):
         self.links = ComposeLinks(services.proxies, proxy, self.node_names)
         self.proxy = self.links.server
         self.tracer = LinkTracer(self.links)
-        self.callers = CallerWatch(services, self.links)
+        self.visits = open_visits(services, services.application, services.description)
+        probes = [VisitProbe(client).find_failure for client in self.visits.values()]
+        self.callers = CallerWatch(services, self.links, probes)
         self.hindrances = HindranceSearch(services)
         self.seed = seed
         self.serials = itertools.count()
@@ -92,6 +95,8 @@ class ComposeHost(TargetHost):
         self.untested = dict(untested)
         self.upload_links: set[str] = set()
         """The links that carried an HTTP request with a body in the baseline runs."""
+        self.visited_links: set[tuple[str, str]] = set()
+        """Each service with each store that it uses for the login or the pages of a visit."""
         self.other_gaps: dict[str, None] = {}
         """A sentence for each thing that a fault could not test."""
         self.gaps: list[Gap] = list(services.copy.gaps if services.copy else ())
@@ -145,6 +150,17 @@ class ComposeHost(TargetHost):
             caller, _, callee = message.link.partition(":")
             self.upload_links.add(link_name(service_of(caller), callee))
 
+    def learn_visited_links(self) -> None:
+        """Find the `visited_links`, while the traffic to the stores is being recorded."""
+
+        def visit() -> None:
+            for client in self.visits.values():
+                client.log_in()
+                client.open_pages()
+
+        if self.visits and self.driven:
+            self.visited_links = find_reached_links(visit, self.proxy)
+
     def count_s3_servers(self) -> None:
         """Tell the S3 endpoints how many servers their requests may have reached so far."""
         self.s3_endpoints.count_servers(self.calls(), map(service_of, self.services.names))
@@ -178,7 +194,7 @@ class ComposeHost(TargetHost):
         lines += self.callers.describe_gaps()
         others = {service_of(name) for name in services.names if not services.known_store(name)}
         others = others.difference(description.driven, proxies, self.untested)
-        lines += self.callers.describe_unchecked(others, self.writes.links)
+        lines += self.callers.describe_unchecked(others, self.writes.links | self.visited_links)
         lines += self.other_gaps
         lines += [line for store in self.driven for line in store.describe_gaps()]
         of_copy = services.copy.describe_limits() if services.copy else ()

@@ -7,10 +7,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Protocol
 
+from typing_extensions import override
+
 from straybit.backends import BackendError
 from straybit.targets.compose.description.visit_file import VisitFile
+from straybit_faults.visit.protocol import Stop, VisitError
 from straybit_faults.visit.records import ID, NAME
-from straybit_faults.visit.session import Stop, VisitError
 from straybit_faults.visit.templates import placeholders_in
 
 Written = Mapping[str, str]
@@ -36,6 +38,8 @@ class ApplicationClient(ABC):
     """Whether each write replaces the one before."""
     has_login = False
     """Whether `log_in` begins a new session."""
+    may_lose_login = True
+    """Whether a fault may end a session that it cannot renew."""
     starts_processes = False
     advice = ""
     """What the user must check if no read shows a write."""
@@ -61,6 +65,14 @@ class ApplicationClient(ABC):
     def log_in(self) -> None:  # noqa: B027 - commands have no session
         """Begin a new session."""
 
+    def is_answer(self, error: BackendError) -> bool:
+        """Return whether the error of a read may be how the application says that it has no id."""
+        return True
+
+    def quote_outputs(self) -> Iterator[str]:
+        """Yield some lines on the last answers, for a message about a mistake."""
+        yield from ()
+
 
 class Replaying(Protocol):
     """A `Replayer`, in this process or in the visitor."""
@@ -84,6 +96,7 @@ class Replaying(Protocol):
 class VisitClient(ApplicationClient):
     """Follows the visit of a file. Its errors name the line of their request."""
 
+    may_lose_login = False
     advice = "The last reply of `read` must show {{ID}} once `write` has stored it."
 
     def __init__(self, file: VisitFile, replayer: Replaying) -> None:
@@ -93,8 +106,8 @@ class VisitClient(ApplicationClient):
         self.has_login = bool(file.visit.login)
 
     @property
+    @override
     def asks_for_one(self) -> bool:
-        """See ApplicationClient."""
         visit = self.file.visit
         of_write = {ID, NAME, *visit.invent}.union(*(request.take for request in visit.write))
         texts = [text for one in visit.read for text in one.sent_templates()]
@@ -103,17 +116,17 @@ class VisitClient(ApplicationClient):
         return not of_write.isdisjoint(used)
 
     @property
+    @override
     def read_name(self) -> str:
-        """See ApplicationClient."""
         return self.file.name_request("read", len(self.file.visit.read) - 1)
 
+    @override
     def log_in(self) -> None:
-        """See ApplicationClient."""
         with self._naming_lines():
             self._replayer.log_in()
 
+    @override
     def write(self, id: str) -> Written:
-        """See ApplicationClient."""
         with self._naming_lines():
             return self._replayer.write(id)
 
@@ -122,10 +135,14 @@ class VisitClient(ApplicationClient):
         with self._naming_lines():
             return self._replayer.write_logged_out(id)
 
+    @override
     def read(self, id: str, written: Written) -> str:
-        """See ApplicationClient."""
         with self._naming_lines():
             return self._replayer.read(id, written)
+
+    @override
+    def is_answer(self, error: BackendError) -> bool:
+        return isinstance(error, RequestError) and not error.stop.is_unreached
 
     def open_pages(self) -> None:
         """Check the `pages` of the visit."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 import itertools
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
@@ -29,13 +29,15 @@ from straybit.targets.compose.writes.clients import (
     VisitClient,
     Written,
 )
+from straybit_faults.visit.protocol import Stop
 from straybit_faults.visit.records import Visit
 from straybit_faults.visit.replayer import Replayer
-from straybit_faults.visit.session import Stop, excerpt_of
+from straybit_faults.visit.session import excerpt_of
 
 PATIENCE_S = 20.0
 """How long the first write may take to show."""
 MIN_PATIENCE_S = 2.0
+START_S = 20.0
 POLL_INTERVAL_S = 0.1
 WRITES = 30
 WRITES_FOR_LIST = 220
@@ -44,8 +46,11 @@ MIN_WRITES = 12
 WRITING_S = 5.0
 """After this time, it only makes `MIN_WRITES`."""
 WRITES_AT_ONCE = 4
-READS_AT_ONCE = 8
+MAX_READS_AT_ONCE = 8
+MAX_QUEUE_S = 2.0
+"""How long a read may wait for the others, in an application that serves one at a time."""
 MAX_QUOTED_LENGTH = 300
+OTHER_CASE = "That has the id in another case. Put the id in a field that keeps its case."
 
 
 class Flaw(StrEnum):
@@ -57,6 +62,8 @@ class Flaw(StrEnum):
     """The read does not show the first write to another session."""
     ECHO = "echo"
     """The read shows an id that was never written."""
+    HIDDEN_REFUSAL = "hidden refusal"
+    """The visit takes a refusal for an acknowledgement."""
     PAGED = "paged"
     """The read shows only the oldest or the newest writes."""
     OVERWRITTEN = "overwritten"
@@ -96,7 +103,9 @@ def prove_visit(
     if isinstance(visit, Visit):
         visit = parse_visit(dump_visit(visit), Path("visit.yaml"))
     with closing(Replayer(visit.visit, visit.choose_variables(variables), via=via)) as replayer:
-        return prove(VisitClient(visit, replayer), patience_s=patience_s)
+        client = VisitClient(visit, replayer)
+        await_application(client)
+        return prove(client, patience_s=patience_s)
 
 
 def prove(client: ApplicationClient, *, patience_s: float = PATIENCE_S) -> Proof:
@@ -108,6 +117,7 @@ def prove(client: ApplicationClient, *, patience_s: float = PATIENCE_S) -> Proof
         first, written = next(iter(trial.written.items()))
         require_no_echo(client, first, written)
         patience_s = max(min(patience_s, MIN_PATIENCE_S), 3 * delay_s)
+        require_plain_refusal(client, patience_s)
         if client.edits:
             trial.show_edits(patience_s)
         else:
@@ -115,6 +125,30 @@ def prove(client: ApplicationClient, *, patience_s: float = PATIENCE_S) -> Proof
         if isinstance(client, VisitClient):
             client.open_pages()
     return Proof(len(trial.written), LIVE.now() - began, delay_s)
+
+
+def await_application(client: ApplicationClient) -> None:
+    """Wait until a visit reaches an application that has just started, or until `START_S`."""
+
+    def is_reached() -> bool:
+        try:
+            client.log_in()
+            client.read(next(new_ids()), {})
+        except RequestError as error:
+            return not error.stop.is_unreached
+        return True
+
+    if isinstance(client, VisitClient):
+        LIVE.wait_until(is_reached, START_S, every_s=POLL_INTERVAL_S)
+
+
+def blame_missing_writes(client: ApplicationClient) -> None:
+    """Raise ProofError if a client that seems not to work shows some writes, but not all."""
+    try:
+        prove(client, patience_s=MIN_PATIENCE_S)
+    except ProofError as error:
+        if error.flaw not in (Flaw.REQUEST, Flaw.UNSEEN):
+            raise
 
 
 def require_no_echo(client: ApplicationClient, id: str, written: Written) -> None:
@@ -130,6 +164,40 @@ def require_no_echo(client: ApplicationClient, id: str, written: Written) -> Non
             "Ask for a reply that has the id only if it is stored.",
             Flaw.ECHO,
         )
+
+
+def require_plain_refusal(client: ApplicationClient, patience_s: float) -> None:
+    """Raise ProofError if a write without a session seems to succeed, but is not stored.
+
+    A fault may end a session, and the application would then get the blame for such writes.
+    """
+    if not (isinstance(client, VisitClient) and client.has_login):
+        return
+    id = next(new_ids())
+    try:
+        written = client.write_logged_out(id)
+    except BackendError:
+        return
+
+    def is_shown() -> bool:
+        with suppress(BackendError):
+            return id in client.read(id, written)
+        return False
+
+    if not LIVE.wait_until(is_shown, patience_s, every_s=POLL_INTERVAL_S):
+        request = client.file.name_request("write", len(client.file.visit.write) - 1)
+        raise ProofError(
+            f"{request} gets the expected reply even without a login, when nothing is stored. "
+            "Let its `expect` tell a success from a refusal, with `to`, `shows` or `lacks`.",
+            Flaw.HIDDEN_REFUSAL,
+        )
+
+
+def count_readers(read_s: float) -> int:
+    """Return how many reads may run at once, if one takes so long by itself."""
+    if read_s * MAX_READS_AT_ONCE <= MAX_QUEUE_S:
+        return MAX_READS_AT_ONCE
+    return max(1, int(MAX_QUEUE_S / read_s))
 
 
 def new_ids() -> Iterator[str]:
@@ -155,6 +223,7 @@ class _Trial:
         self._ids = new_ids()
         self.written: dict[str, Written] = {}
         self._answers: dict[str, str | Exception] = {}
+        self._readers = 1
 
     def show_one(self, patience_s: float, *, is_new_session: bool = True) -> float:
         """Write once, and return how long that takes to show; 0 if the first read has it."""
@@ -162,7 +231,9 @@ class _Trial:
         if is_new_session:
             self._client.log_in()
         began = LIVE.now()
-        if not self._find_missing([id]):
+        is_missing = self._find_missing([id])
+        self._readers = count_readers(LIVE.now() - began)
+        if not is_missing:
             return 0.0
         if not self._await([id], patience_s):
             return LIVE.now() - began
@@ -215,7 +286,7 @@ class _Trial:
 
     def _find_missing(self, ids: Sequence[str]) -> list[str]:
         if self._client.asks_for_one:
-            answers = LIVE.together([partial(self._ask, id) for id in ids], at_once=READS_AT_ONCE)
+            answers = LIVE.together([partial(self._ask, id) for id in ids], at_once=self._readers)
         else:
             answers = (self._ask(ids[0]),) * len(ids)
         self._answers |= zip(ids, answers, strict=True)
@@ -244,7 +315,7 @@ class _Trial:
         start = gate.mask(excerpt_of(text))[:MAX_QUOTED_LENGTH] or "nothing"
         advice = client.advice
         if id in text.lower():
-            advice = "That has the id in another case. Put the id in a field that keeps its case."
+            advice = OTHER_CASE
         session = " to a new session" if client.has_login else ""
         return (
             f"Without any fault, {client.read_name} does not show a write{session}, "

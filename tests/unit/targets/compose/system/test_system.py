@@ -34,6 +34,7 @@ def host_of(shop):
         services=shop,
         s3_endpoints=S3Endpoints(),
         driven=[],
+        visits={},
         driver_probe=lambda _: None,
         callers=Mock(probes=lambda since: []),
     )
@@ -181,6 +182,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     backend.writes, backend.hindrances = Mock(), Mock()
     backend.callers, backend.own_data = Mock(probes=lambda since: []), Mock(watch=list)
     backend.driver_probe = lambda _: None
+    backend.visits, backend.learn_visited_links = {}, Mock()
     backend.s3_endpoints = S3Endpoints()
 
     def send():

@@ -1,0 +1,61 @@
+"""Which edits of one value count as kept. This module does no I/O.
+
+Theory of operation.
+An edit is kept if the page shows it, or one that was sent later. So the ledger can judge edits
+like any other writes, although only one of them is ever there.
+But the next edit would hide a loss. So the page is read before each, and what it lacks then
+stays lost.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Collection
+
+
+class EditHistory:
+    """The edits of one value, which are sent one at a time. `shown` are the keys on its page."""
+
+    def __init__(self) -> None:
+        self._next_rank = itertools.count(1)
+        self._ranks: dict[str, int] = {}
+        self._acknowledged: list[str] = []
+        self._pending: set[str] = set()
+        """The edits that have failed, and may yet take effect."""
+        self._lost: dict[str, int] = {}
+        """Each edit that was missing when another was sent, with the rank of that other."""
+
+    def send(self, key: str, *, shown: Collection[str]) -> None:
+        """Note an edit that is about to replace what the page has just shown."""
+        missing = self._find_missing(shown)
+        rank = self._ranks[key] = next(self._next_rank)
+        self._lost |= dict.fromkeys(missing, rank)
+        self._pending.add(key)
+
+    def acknowledge(self, key: str) -> None:
+        """Note that the application has accepted an edit."""
+        self._pending.discard(key)
+        self._acknowledged.append(key)
+
+    def is_behind(self, shown: Collection[str]) -> bool:
+        """Return whether the page lacks an acknowledged edit that is not known to be lost."""
+        return bool(self._find_missing(shown))
+
+    def find_kept(self, shown: Collection[str]) -> set[str]:
+        """Return the acknowledged edits that are kept."""
+        missing = self._find_missing(shown)
+        return set(self._acknowledged).difference(missing, self._lost)
+
+    def _find_missing(self, shown: Collection[str]) -> list[str]:
+        for key in self._pending.intersection(shown):  # it may have overtaken later ones
+            self._pending.remove(key)
+            self._ranks[key] = next(self._next_rank)
+        newest = max((self._ranks.get(key, 0) for key in shown), default=0)
+        # A value that returns by itself was only out of reach.
+        self._lost = {
+            key: replaced_by
+            for key, replaced_by in self._lost.items()
+            if not self._ranks[key] <= newest < replaced_by
+        }
+        unlost = (key for key in self._acknowledged if key not in self._lost)
+        return [key for key in unlost if self._ranks[key] > newest]

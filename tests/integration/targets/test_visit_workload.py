@@ -1,0 +1,175 @@
+"""A visit as the workload's client and as a probe, on a real server that meets faults."""
+
+import subprocess
+import sys
+import threading
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import msgspec
+import pytest
+from notebook import LIST, NOTES, PASSWORD, SETTING, running_notebook
+
+from straybit.backends.clock import LIVE
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.targets.compose.description.visit_file import parse_visit
+from straybit.targets.compose.system.visitor_commands import store_of
+from straybit.targets.compose.writes import pairs
+from straybit.targets.compose.writes.clients import VisitClient
+from straybit.targets.compose.writes.visits import VisitProbe
+from straybit_faults.visit.protocol import Call, Result, Setup
+from straybit_faults.visit.replayer import Replayer
+
+VARIABLES = {"NOTEBOOK_PASSWORD": PASSWORD}
+RESULTS = msgspec.json.Decoder(Result)
+
+
+@pytest.fixture
+def notebook():
+    with running_notebook() as running:
+        yield running
+
+
+@pytest.fixture
+def client_of(notebook, monkeypatch):
+    monkeypatch.setattr(pairs, "EDIT_PATIENCE_S", 0.1)
+    monkeypatch.setattr(pairs, "NEW_SESSION_S", 0)
+
+    def client_of(text):
+        file = parse_visit(text, Path("visit.yaml"))
+        replayer = Replayer(file.visit, VARIABLES, via=notebook.url)
+        return VisitClient(file, stack.enter_context(closing(replayer)))
+
+    with ExitStack() as stack:
+        yield client_of
+
+
+def written(client, count=5):
+    """Return the workload's keys after some writes."""
+    store, _ = store_of("visitor", client, None)
+    keys = UniqueKeys(store, store.path, LIVE)
+    assert [keys.write("visitor").error for _ in range(count)] == [""] * count
+    return keys
+
+
+def read_back(keys):
+    """Return what an audit would see."""
+    return keys.read_everywhere(TrialStage.RECOVERY)["visitor"]
+
+
+@pytest.mark.parametrize("text", [NOTES, LIST, SETTING], ids=["one id", "list", "edit"])
+@pytest.mark.parametrize("flaws", [(), ["hides refusals"]], ids=["redirection", "status 200"])
+def test_an_ended_session_loses_nothing(notebook, client_of, text, flaws):
+    """The reader logs in again."""
+    keys = written(client_of(text))
+    notebook.flaws.update(flaws)
+    notebook.sessions.clear()
+    assert read_back(keys).is_complete
+
+
+def test_a_write_after_the_end_of_a_session_is_not_acknowledged(notebook, client_of):
+    """The next one logs in again."""
+    keys = written(client_of(NOTES))
+    notebook.sessions.clear()
+    assert "got 302 to /login, and not 2xx" in keys.write("visitor").error
+    assert not keys.write("visitor").error
+
+
+@pytest.mark.parametrize("text", [NOTES, LIST], ids=["one id", "list"])
+def test_a_lost_note_is_missing_in_a_new_session(notebook, client_of, text):
+    """The others are intact."""
+    keys = written(client_of(text))
+    notebook.notes[2] = None
+    reading = read_back(keys)
+    assert (reading.missing, reading.unread) == ((keys.acknowledged[1],), ())
+    assert notebook.login_count == 2
+
+
+@pytest.mark.parametrize("text", [NOTES, LIST, SETTING], ids=["one id", "list", "edit"])
+def test_without_a_login_nothing_counts_as_lost(notebook, client_of, text):
+    """The writes are unreadable, and the error names the login."""
+    keys = written(client_of(text))
+    notebook.flaws.add("no login")
+    notebook.sessions.clear()
+    reading = read_back(keys)
+    assert (reading.missing, len(reading.unread)) == ((), 5)
+    assert "`POST /login` in line 7 of visit.yaml got 200" in reading.error
+
+
+def test_ids_are_read_back_side_by_side(notebook, client_of):
+    """Each read here waits for three others."""
+    keys = written(client_of(NOTES), count=8)
+    read_back(keys)
+    barrier = threading.Barrier(4, timeout=5)
+
+    class Meeting(dict):
+        def get(self, number):
+            barrier.wait()
+            return self[number]
+
+    notebook.notes = Meeting(notebook.notes)
+    assert read_back(keys).is_complete
+
+
+def test_an_older_setting_stays_a_loss_after_the_next_edit(notebook, client_of):
+    """The page then shows the last acknowledged value again."""
+    keys = written(client_of(SETTING), count=2)
+    older = notebook.setting
+    keys.write("visitor")
+    notebook.setting = older
+    assert not keys.write("visitor").error
+    assert read_back(keys).missing == (keys.acknowledged[2],)
+
+
+@pytest.mark.parametrize(("flaws", "lost"), [((), 0), (["truncates"], 5)])
+def test_a_refused_save_must_not_empty_the_setting(notebook, client_of, flaws, lost):
+    """That holds even if a later save succeeds."""
+    keys = written(client_of(SETTING))
+    notebook.flaws = {"full disk", *flaws}
+    assert "got 507" in keys.write("visitor").error
+    notebook.flaws = set()
+    assert not keys.write("visitor").error
+    assert len(read_back(keys).missing) == lost
+
+
+def test_an_edit_that_a_worker_has_yet_to_apply_is_not_replaced(notebook, client_of, monkeypatch):
+    """Once an edit has shown late, the next one waits, and nothing counts as lost for good."""
+    monkeypatch.setattr(pairs, "OPERATION_TIMEOUT_S", 0.1)
+    keys = written(client_of(SETTING), count=1)
+    for is_first_delay in (True, False):
+        applied, notebook.setting = notebook.setting, "the one before"
+        assert read_back(keys).missing
+        if not is_first_delay:
+            assert "does not show the last edit" in keys.write("visitor").error
+        notebook.setting = applied
+        assert read_back(keys).is_complete
+
+
+def test_the_probe_needs_a_new_login_and_the_old_data(notebook, client_of):
+    """A session from before the fault still works, and proves nothing."""
+    probe = VisitProbe(client_of(NOTES))
+    assert probe.find_failure(0) == probe.find_failure(0) == ""
+    assert notebook.login_count == 1
+
+    notebook.flaws = {"no login"}
+    assert "`POST /login` in line 7" in probe.find_failure(LIVE.now())
+    notebook.flaws, notebook.greeting = set(), "Set up your notebook"
+    assert "does not show 'Welcome back'" in probe.find_failure(0)
+
+
+def test_the_program_answers_calls_and_ends_with_its_input(notebook):
+    """That is how it runs in the visitor."""
+    setup = Setup(parse_visit(NOTES, Path("visit.yaml")).visit, VARIABLES, notebook.url)
+    words = [sys.executable, "-m", "straybit_faults.visit.agent"]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as agent:
+
+        def ask(call):
+            agent.stdin.write(msgspec.json.encode(call) + b"\n")
+            return RESULTS.decode(agent.stdout.readline())
+
+        agent.stdin.write(msgspec.json.encode(setup) + b"\n")
+        values = ask(Call(1, "write", "hello")).written
+        assert ask(Call(2, "read", "hello", values)) == Result(2, text="hello")
+        assert ask(Call(3, "read", "hello", {"note": "9"})).stop.status == 404
+    assert agent.returncode == 0
