@@ -18,7 +18,7 @@ _FIXTURE = "straybit_clients"
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the marker."""
+    """Register the marker `with_writes`."""
     purpose = "run this test only if the description has `write`, or there are straybit_clients"
     config.addinivalue_line("markers", f"{MARKER}: {purpose}")
 
@@ -27,7 +27,10 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_pycollect_makeitem(
     collector: pytest.Module | pytest.Class,
 ) -> Generator[None, object, object]:
-    """Leave them out, as if they were not written yet. Each run names that as not tested."""
+    """Leave out the tests marked `with_writes` if the target has no writes.
+
+    It is as if they were not written yet. Each run names that as not tested.
+    """
     made = yield
     items = made if isinstance(made, list) else ()
     if any(item.get_closest_marker(MARKER) for item in items) and not _has_writes(collector):

@@ -24,15 +24,18 @@ U = TypeVar("U")
 L = TypeVar("L", bound=StoreLayout)
 
 MAX_WRITES = 100_000
-"""By default, the workload of one trial stops writing to a store after this many attempts."""
+"""The default number of attempts after which a trial stops writing to a store."""
 MAX_FAILURES_IN_A_ROW = 3
-"""After this many keys that cannot be read, a reading gives up on its node."""
+"""The number of unreadable keys in a row after which a reading gives up on its node."""
 LIGHT_FACTOR = 3
-"""At the full pace, a storm on MinIO spent most of its time reading."""
+"""The factor by which a storm slows down writes that are costly to read back.
+
+At the full pace, a storm on MinIO spent most of its time reading.
+"""
 
 
 class NotReadyError(Exception):
-    """A store does not keep the first data of a workload.
+    """Raised when a store does not keep the first data of a workload.
 
     `is_loss` means that it has lost some, and `is_lag` that one of its replicas does not get it.
     """
@@ -45,7 +48,7 @@ class NotReadyError(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Opening:
-    """The state in which a workload finds its store."""
+    """The circumstances in which a workload is opened on its store."""
 
     clock: WorkloadClock
     timeout_s: float
@@ -58,13 +61,13 @@ class Opening:
 
 @dataclass(frozen=True, kw_only=True)
 class Conditions:
-    """What the steady traffic must respect."""
+    """The limits and callbacks that control a workload's steady traffic."""
 
     must_wait: Callable[[], bool] = lambda: False
-    """Returns whether a request could take a fault that is meant for another one."""
+    """A function that says whether a request could take a fault meant for another one."""
     has_fault: Callable[[], bool] = lambda: False
     is_resting: Callable[[], bool] = lambda: False
-    """Returns whether more work would only slow down the probes of a recovery."""
+    """A function that says whether more work would only slow down the recovery's probes."""
     max_writes: int = MAX_WRITES
     slow_motion: int = 1
     storm_s: float | None = None
@@ -74,24 +77,27 @@ class Conditions:
 
     @property
     def lightness(self) -> int:
-        """How much slower to write data that is costly to read back."""
+        """The factor by which data that is costly to read back is written more slowly."""
         return 1 if self.storm_s is None else LIGHT_FACTOR
 
 
 @dataclass(frozen=True, kw_only=True)
 class NextRound:
-    """A round of a storm after its first one."""
+    """The parameters of a storm's next round, after its first one."""
 
     dice: random.Random
     timeout_s: float
     """How long the store may take to accept a write."""
     is_last: bool = False
-    """Whether it reads all data of the earlier ones. The traffic has then stopped for that."""
+    """Whether this round reads all data of the earlier ones.
+
+    The traffic has then stopped for that.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class Audit:
-    """The reading of all data after the recovery that began at `since`."""
+    """The conditions of an audit, which reads all data after the recovery begun at `since`."""
 
     since: float
     down: Collection[str] = ()
@@ -105,32 +111,32 @@ class Audit:
 
 @dataclass(frozen=True, kw_only=True)
 class Owed:
-    """What is left after one pass of an audit."""
+    """The result of one pass of an audit: what is still missing, and whether to go on."""
 
     lag: Sequence[Problem] = ()
     """Each sign that the system has not recovered yet."""
     is_pending: bool = False
     """Whether another pass could change the verdict."""
     needs_time: bool = True
-    """Whether that takes a pause, and not just more reads."""
+    """Whether the next pass should come after a pause, and not at once."""
     shown_at: float | None = None
     """When the data had been shown, if the pass went on to confirm it."""
 
 
 class Workload(ABC):
-    """One model of data, on one store, during one trial or one storm.
+    """The base class of workloads: one model of data on one store, in a trial or storm.
 
     It chooses requests and logs them. Its checker, a `DataFindings`, judges that log.
     What only some faults or probes need is in the subclasses of `capabilities.py`.
     """
 
     name: ClassVar[str | None] = None
-    """The argument `workload` that adds it to a trial; None if every trial has it."""
+    """The value of `workload` that adds this workload to a trial; None if every trial has it."""
     noun: ClassVar[str] = "the workload"
     needs: ClassVar[str] = ""
-    """What a description must have for it."""
+    """What a description must have for this workload to run."""
     is_in_every_storm: ClassVar[bool] = True
-    """False if a storm, too, has it only on request."""
+    """Whether every storm runs this workload. If not, it only runs on request."""
 
     def __init__(self, store: Store, layout: StoreLayout, clock: WorkloadClock) -> None:
         self.store = store
@@ -147,7 +153,7 @@ class Workload(ABC):
 
     @classmethod
     def is_doubtful(cls, store: Store) -> bool:
-        """Return whether only an attempt can tell if it suits a store that seems to."""
+        """Return whether only an attempt can tell if a store really supports this workload."""
         return False
 
     @classmethod
@@ -161,7 +167,7 @@ class Workload(ABC):
 
     @abstractmethod
     def operations(self) -> list[Operation]:
-        """Return the log so far."""
+        """Return the operations that the workload has logged so far."""
 
     # -- during the faults -------------------------------------------------------------------------
 
@@ -170,7 +176,7 @@ class Workload(ABC):
         """Send steady traffic until `pacer` is closed."""
 
     def stop(self) -> None:  # noqa: B027 - optional
-        """End the work that goes on without the pacer, since an audit needs it."""
+        """End the work that goes on without the pacer, which an audit still needed."""
 
     def is_within_limits(self, write_count: int, max_writes: int) -> bool:
         """Return whether the steady writes may go on. If not, the layout says why."""
@@ -185,7 +191,7 @@ class Workload(ABC):
     # -- after them --------------------------------------------------------------------------------
 
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
-        """Return the kinds that have worked, and that are tried once all probes pass.
+        """Return the kinds of operation that must work again once all probes pass.
 
         An operation of the steady traffic counts, too, if it began at `shown_since` or later.
         """
@@ -193,11 +199,14 @@ class Workload(ABC):
 
     @abstractmethod
     def begin_audit(self, audit: Audit) -> None:
-        """Prepare for `read_owed`, and decide which data is owed."""
+        """Begin an audit: decide which data the store must show, and prepare for `read_owed`."""
 
     @abstractmethod
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read what the audit has yet to see. `is_late` means that the budget is used up."""
+        """Read the data that the audit has not seen yet.
+
+        `is_late` means that the budget is used up.
+        """
 
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
         """Return probes for after the trial, each of which must pass at some time, in order."""
@@ -215,11 +224,14 @@ class Workload(ABC):
     @property
     @abstractmethod
     def has_unread(self) -> bool:
-        """Whether a last round has yet to read some earlier data."""
+        """Whether some data of earlier rounds has yet to be read in a storm's last round."""
 
 
 def layout_for_next_round(layout: L, *, first_event: int) -> L:
-    """Return what still holds of a layout. The history of the previous round keeps the original."""
+    """Return a copy of a layout for the next round, without the last round's results.
+
+    The history of the previous round keeps the original.
+    """
     return msgspec.structs.replace(
         layout,
         first_event=first_event,

@@ -53,7 +53,7 @@ class Connection(ABC):  # noqa: B024 - the capabilities have the abstract method
     """
 
     starts_processes = False
-    """Whether its operations take processor time, so that more of them make each one slower."""
+    """Whether operations take processor time, so that more of them make each one slower."""
     reads_at_once = 1
     """How many threads may each `get` a key through it at the same time."""
     max_batch = 1
@@ -61,17 +61,17 @@ class Connection(ABC):  # noqa: B024 - the capabilities have the abstract method
 
     @classmethod
     def of(cls, connection: Connection) -> Self:
-        """Return a connection as one with this capability, which its node's kinds promise."""
+        """Return a connection as an instance of this class, which its node's kinds promise."""
         if not isinstance(connection, cls):
             raise TypeError(f"{type(connection).__name__} is no {cls.__name__}")
         return connection
 
     def close(self) -> None:  # noqa: B027 - some connections have nothing to close
-        """Release its socket or its thread."""
+        """Release the connection's socket or thread."""
 
 
 class LeaderQuery(Connection):
-    """The capability for `Kind.LEADER`."""
+    """A connection that can tell whether its node is a leader."""
 
     @abstractmethod
     def require_leader(self) -> None:

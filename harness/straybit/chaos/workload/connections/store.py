@@ -29,16 +29,22 @@ class DataWatch(Protocol):
 
     @property
     def store(self) -> str:
-        """The name of that store."""
+        """The name of the watched store."""
 
     def keep_resting(self) -> None:
-        """Read it again, and forget what has changed. From now on, only values are compared."""
+        """Read the data again, and forget the items that have changed.
+
+        From now on, only values are compared.
+        """
 
     def inspect_empty(self) -> int:
-        """Read it on the new nodes, before a restore. Return how many datasets lack something."""
+        """Read the data on the new, empty nodes before a restore.
+
+        Return how many datasets lack something.
+        """
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """Read it again, on the nodes that are not `away`.
+        """Read the data again on the nodes that are not `away`, and return how it differs.
 
         With `only`, it reads those datasets, and repeats its last answer about the others.
         """
@@ -48,10 +54,13 @@ class UpdateWatch(Protocol):
     """Remembers the values of the user's tables and files, which an update may move."""
 
     def keep_resting(self) -> None:
-        """Read them again before the update, and expect only those that have stayed."""
+        """Read the values again before the update, and keep only those that have not changed."""
 
     def compare(self, *, has_recovered: bool) -> Sequence[OwnDataCheck]:
-        """Look for them everywhere. Return a check for each place that they came from."""
+        """Look for the remembered values everywhere, and return a check for each of their sources.
+
+        Return a check for each place that they came from.
+        """
 
 
 @dataclass(eq=False)
@@ -61,7 +70,7 @@ class UsersProxy:
     name: str
     has_worked: bool = False
     why_left_out: str = ""
-    """Why a trial has done without it, although it had worked earlier."""
+    """Why a trial has left this proxy out, although it had worked earlier."""
 
 
 @dataclass(eq=False)
@@ -85,7 +94,7 @@ class KeyPath:
     oldest_writes: list[Operation] = field(default_factory=list)
     """Some writes from before the current trial, which may have reached other files by now."""
     early_loss: str = ""
-    """How it has lost acknowledged writes without any fault."""
+    """How the store has lost acknowledged writes without any fault, if it has."""
 
     @property
     def is_usable(self) -> bool:
@@ -100,7 +109,7 @@ class KeyPath:
 
 @dataclass(eq=False)
 class Store:
-    """A store, which trials judge apart from all others. Close it after its last use.
+    """One store of a system, which trials judge apart from all others. Close it after its last use.
 
     `nodes` has the kinds of operation that each node takes.
     """
@@ -121,52 +130,55 @@ class Store:
     """Whether a value may be a text of several kilobytes, which reads return whole."""
     is_cache: bool = False
     replicates_one_log: bool = False
-    """Whether its replicas apply the same writes, even those that were never acknowledged."""
+    """Whether the replicas apply the same writes, even those that were never acknowledged."""
     log: ReplicationLog | None = None
-    """That log, if straybit can outrun it."""
+    """The store's replication log, if straybit can outrun it."""
     load: Load | None = None
-    """How hard it is written, beyond a few writes a second through each node."""
+    """The extra load on the store, beyond a few writes a second through each node."""
     backlog: Backlog | None = None
-    """Only if its one node stands for a whole application, which may use any other store."""
+    """The pending work of an application, if the store's one node stands for one.
+
+    Such an application may use any other store.
+    """
     may_lose_login: bool = True
     """Whether a fault may end the session of that node, whose reads then show nothing."""
     probed_kinds: Collection[Kind] = ()
     """The kinds that the system's own probes of health send through every node."""
     doubtful_kinds: Collection[Kind] = ()
-    """The kinds that its clients may lack, although they have the method."""
+    """The kinds of operation that may not work, although the clients have the method."""
     connect_with_checksum: Callable[[str, str], Connection] | None = None
-    """Returns a connection to a node that sends the checksum of a name, if there is a choice."""
+    """A function that connects to a node with a named checksum, if the store has a choice."""
     topics: Topics = field(default_factory=Topics)
     reads_own_logs: bool = False
     """Whether a read of a topic's log shows the node's own replica."""
     quota: Quota = field(default_factory=Quota)
     room: Room = field(default_factory=Room)
-    """Every write takes its part of this before it is sent."""
+    """The store's free room, from which every write takes its part before it is sent."""
     advice: Mapping[Kind, str] = field(default_factory=dict)
     """What the user must check if a path does not work, by its kind of read."""
     survey: Callable[[Collection[str]], StoreSurvey | None] = lambda _: None
-    """Asks its drivers about themselves, apart from the given nodes."""
+    """Asks the store's nodes about themselves, except the given ones."""
     proxies: Sequence[UsersProxy] = ()
-    """`connect` takes their names, too."""
+    """The user's balancers and poolers in front of the store. `connect` takes their names."""
     watch_own_data: Callable[[Collection[str]], DataWatch | None] = lambda _: None
-    """Reads the datasets of the last survey, apart from the given nodes, if the user wants that."""
+    """Reads the user's datasets, except on the given nodes, and returns a watch, if wanted."""
     has_values: bool = False
-    """Whether an `UpdateWatch` takes the place of that watch in a trial with an update."""
+    """Whether an `UpdateWatch` replaces the store's `DataWatch` in a trial with an update."""
     adapt: Callable[[Collection[str]], None] = lambda _: None
-    """Gets the nodes that the next trial stops, and chooses the settings that are `auto`."""
+    """Chooses the settings that are `auto`, given the nodes that the next trial stops."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
     """Returns a number that no earlier key of this store has."""
 
     def __post_init__(self) -> None:
         self._pool = ConnectionPool(self.connect)
         self.working_kinds: dict[str, set[Kind]] = {}
-        """The kinds that have ever worked, by the name of a workload's layout."""
+        """The kinds of operation that have ever worked, by the name of a workload's layout."""
         read = next(filter(self.nodes_with, (Kind.SCAN, Kind.GET_MANY)), Kind.GET)
         write = Kind.ADD if self.nodes_with(Kind.ADD) else Kind.PUT
         self.path = self._new_path(write, read)
         """The quickest way to read many keys back."""
         self.application_path = self.path
-        """The way that an application takes."""
+        """The way to write and read keys that an application would take."""
         if read is Kind.SCAN:
             self.application_path = self._new_path(Kind.PUT, Kind.GET)
 
@@ -184,12 +196,12 @@ class Store:
 
     @property
     def is_single_server(self) -> bool:
-        """Whether its only node keeps the data itself, so that nobody can send it a good copy."""
+        """Whether the store is one server that keeps the data itself, with no peer to repair it."""
         return len(self.nodes) == 1 and self.replicates_one_log
 
     @property
     def has_rotation(self) -> bool:
-        """Whether requests in a row must meet servers that take turns, so none may overlap."""
+        """Whether several servers take turns behind a node, so that requests must not overlap."""
         return self.server_count > 1
 
     def connection(
@@ -204,7 +216,10 @@ class Store:
         return self._pool.lend(node, timeout_s or self.timeout_s)
 
     def review_room(self) -> str:
-        """See `Room.review`. The idle connections of earlier trials must not crowd out this one."""
+        """Ask the nodes for their limits, and return why nothing may be written, or "".
+
+        The idle connections of earlier trials are closed first if they would crowd out this one.
+        """
         if self.room.is_crowded:
             self._pool.close_idle()
         return self.room.review()
@@ -216,7 +231,10 @@ class Store:
 
     @property
     def is_closed(self) -> bool:
-        """Whether it must no longer be used. A test's own clients end with that test."""
+        """Whether the store is closed, and must no longer be used.
+
+        A test's own clients end with that test.
+        """
         return self._pool.is_closed
 
     def close(self) -> None:

@@ -26,7 +26,7 @@ from straybit.waiting import waiting_for
 MAX_DELAY_S = 60.0
 """How long the first write may take to show."""
 BURST_WRITES = 8
-"""How many writes in a row show the rate of the workers."""
+"""How many writes in a row are sent to measure the rate of the workers."""
 HELD_S = 120.0
 """How long an audit waits for a job to be delivered again. Celery looks for such every 100 s."""
 POLL_INTERVAL_S = 0.1
@@ -37,7 +37,10 @@ _ONE_PAGE = "If `read` prints only one page of a list, let it ask for one id"
 
 
 class ApplicationSurvey:
-    """Writes some `keys` without a fault. Methods raise TargetError."""
+    """A measurement of how an application finishes writes, without a fault.
+
+    Methods raise TargetError.
+    """
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
         self.keys = UniqueKeys(store, store.path, clock)
@@ -60,7 +63,10 @@ class ApplicationSurvey:
         return self._clock.now() - began
 
     def has_slow_workers(self, timeout_s: float) -> bool:
-        """Return whether writes pile up. A replica or an index that only lags has no backlog."""
+        """Return whether the application's workers are so slow that writes pile up.
+
+        A replica or an index that only lags has no backlog.
+        """
         if not (delay_s := self.measure_delay(timeout_s)):
             return False
         return BURST_WRITES / self._measure_workers(delay_s).rate > delay_s + USUAL_LAG_S
@@ -96,14 +102,14 @@ class ApplicationSurvey:
             raise TargetError(self._store.explain(keys.path, f"no write is acknowledged: {error}"))
 
     def _read(self, only: list[str]) -> Reading:
-        """Return what is known of these keys alone."""
+        """Read only these keys, and return a reading that counts any unshown one as missing."""
         (reading,) = self.keys.read_everywhere(TrialStage.BASELINE, only).values()
         unshown = {*reading.missing, *reading.unread, *reading.changed}
         missing = tuple(key for key in only if key in unshown)
         return Reading(reading.node, reading.began, reading.ended, missing, error=reading.error)
 
     def _await(self, keys: list[str], patience_s: float) -> Reading:
-        """Read until all show, or none of the rest has for so long."""
+        """Read until all keys show, or no further one has appeared for `patience_s`."""
         reading = self._read(keys)
         progress_at = self._clock.now()
         while reading.missing and self._clock.now() < progress_at + patience_s:
@@ -141,7 +147,7 @@ class BacklogAudit:
         keys.layout.why_blind = ""
 
     def is_pending(self, missing: set[str], *, is_late: bool) -> bool:
-        """Take the keys that one pass has not shown, and return whether another should follow."""
+        """Return whether another pass should follow, given the keys that this one has missed."""
         layout, now = self._keys.layout, self._keys.clock.now()
         layout.late = {key: clause for key, clause in layout.late.items() if key in missing}
         if len(missing) < self._fewest:
@@ -180,11 +186,17 @@ class BacklogAudit:
         return {*reading.missing, *reading.unread, *reading.expired}.issuperset(keys)
 
     def _is_stalled(self, missing: Collection[str]) -> bool:
-        """The last write came after the recovery. Unless that shows, little is known."""
+        """Return whether even the write after the recovery is missing, or there was no recovery.
+
+        Little is known about the other writes then.
+        """
         return not self._has_recovered or self._keys.acknowledged[-1] in missing
 
     def _find_late(self, missing: Collection[str]) -> Mapping[str, str]:
-        """A write that was finished before the fault cannot be late."""
+        """Return the missing keys that may still wait for a worker, each with where it waits.
+
+        A write that was finished before the fault cannot be late.
+        """
         backlog = self._backlog
         steady = (one for one in self._keys.so_far().writes if one.stage is not TrialStage.BASELINE)
         recent = [write.key for write in steady if write.key in missing]

@@ -45,7 +45,7 @@ class UniqueKeys(UniqueValues):
         self.path = path
         self.clock = clock
         self.log = OperationLog()
-        """Has all operations but those of the load, so that a probe need not go through these."""
+        """The log of all operations except the load's, so that a probe need not search those."""
         self._load_log = OperationLog()
         self.layout = StoreLayout(
             name=store.name,
@@ -74,10 +74,10 @@ class UniqueKeys(UniqueValues):
         self._doubtful: list[str] = []
         self._owed: Sequence[str] | None = None
         self.older: list[str] = []
-        """The keys of earlier trials that are read, too."""
+        """The keys of earlier trials that are read back together with this trial's."""
         self.attempt_count = 0
         self.load_count = 0
-        """How many of these attempts were the load's."""
+        """How many of the attempted writes belong to the load."""
         self._numbers = itertools.count()
         self._lock = threading.Lock()  # for the lists of keys
         self._recorder = Recorder(self.log, clock.now, Origin.WORKLOAD, store=store.name)
@@ -87,7 +87,7 @@ class UniqueKeys(UniqueValues):
         return [*self.older, *self.acknowledged]
 
     def operations(self) -> list[Operation]:
-        """Return the log so far, and note in the layout what was deleted until now."""
+        """Return the operations so far, and record in the layout which keys were deleted."""
         operations = self.log.operations()
         if load := self._load_log.operations():
             operations = sorted(operations + load, key=attrgetter("invoked"))
@@ -100,7 +100,7 @@ class UniqueKeys(UniqueValues):
         return StoreLog(self.layout, self.operations())
 
     def steady_so_far(self) -> StoreLog:
-        """Like `so_far`, without the load."""
+        """Return the log so far as checkers read it, without the writes of the load."""
         if self.store.load is None:
             return self.so_far()
         return StoreLog(self.layout, self.log.operations())
@@ -185,7 +185,7 @@ class UniqueKeys(UniqueValues):
         return on_each(partial(self.write, stage=stage), nodes, self.clock)
 
     def write_until(self, is_enough: Callable[[], bool], timeout_s: float) -> str:
-        """Write through all nodes, and return what is wrong if none acknowledges anything."""
+        """Write through all nodes until `is_enough`. Return the error if no write succeeds."""
         send = partial(self.write_through, stage=TrialStage.BASELINE)
         duty = Duty(self.path.write, self.layout.writers, send)
         deadline = self.clock.now() + timeout_s
@@ -217,14 +217,14 @@ class UniqueKeys(UniqueValues):
     def read_through(
         self, nodes: Sequence[str], stage: TrialStage, only: Sequence[str] | None = None
     ) -> None:
-        """Call `read` for each of these nodes."""
+        """Read the acknowledged writes, or `only` some, through each of these nodes."""
         read = partial(self.read, stage=stage, only=only)
         on_each(read, nodes, self.clock, in_turn=self.store.has_rotation)
 
     def read_everywhere(
         self, stage: TrialStage, only: Sequence[str] | None = None
     ) -> dict[str, Reading]:
-        """Call `read` for every node, and return what each has."""
+        """Read through every node, and return what each has."""
         since = next_event()
         self.read_through(self.readers, stage, only)
         return self.so_far().holdings(since, stage)
@@ -232,7 +232,7 @@ class UniqueKeys(UniqueValues):
     def read_until(
         self, is_done: Callable[[Mapping[str, Reading]], bool], timeout_s: float
     ) -> dict[str, Reading]:
-        """Read through all nodes before any fault, and return what each had in the end."""
+        """Read through all nodes until `is_done`, before any fault. Return the last readings."""
         holdings: dict[str, Reading] = {}
 
         def read_and_check() -> bool:
@@ -249,7 +249,10 @@ class UniqueKeys(UniqueValues):
 
     @override
     def has_whole_copy(self, node: str) -> bool:
-        """See UniqueValues. A node without a copy must still show every write."""
+        """Return whether a node is known to store all of these values itself.
+
+        A node that relays its reads shows every write, but has no copy.
+        """
         return super().has_whole_copy(node) and node not in self.without_copy
 
     @override
@@ -285,7 +288,7 @@ class UniqueKeys(UniqueValues):
     def _send_reads(
         self, recorder: Recorder, keys: Sequence[str], *, is_all: bool
     ) -> Mapping[str, bytes]:
-        """Return whatever was listed, and raise the client's errors."""
+        """Read keys through one node, and return whatever it listed. Raises the client's errors."""
         with self.store.connection(recorder.node) as connection:
             if self.path.reads_singly:
                 read = partial(self._get_from_every_server, recorder, connection)
@@ -313,7 +316,7 @@ class UniqueKeys(UniqueValues):
     # -- keys of other trials ----------------------------------------------------------------------
 
     def owe_no_more(self) -> None:
-        """Leave the writes that end from now on to the next round of a storm."""
+        """Stop adding writes to what this audit owes, and leave later ones to the next round."""
         self.layout.owed_until = next_event()
         log = self.so_far()
         unanswered = [key for key, put in log.due.items() if put.status is Status.UNKNOWN]
@@ -340,7 +343,7 @@ class UniqueKeys(UniqueValues):
         self.attempt_count = self.load_count = 0
 
     def adopt(self, writes: Iterable[Operation]) -> None:
-        """Expect these writes to be there, whether or not they are now."""
+        """Add earlier writes to the log, and expect them to be there from now on."""
         keys = [self.log.add(write).key for write in writes]
         self.older = list(dict.fromkeys([*self.older, *keys]))
 

@@ -44,9 +44,9 @@ from straybit.waiting import waiting_for
 RECONNECT_S = 12.0
 """How long a service may take to work before a trial. Then it is restarted."""
 RECENT_S = 3.0
-"""Before a trial, a request of this age still counts."""
+"""How old a request may be and still count in the check before a trial."""
 PERIOD_S = 6.0
-"""A service that makes a kind of request by itself does so within this time."""
+"""The longest time between two requests of a kind that a service sends by itself."""
 _PROBE = "callers"
 
 
@@ -75,11 +75,17 @@ class CallerWatch:
         self._prepared_at = 0.0
         """When `prepare` has last ended; 0 until then."""
         self.find_stale_calls: Callable[[str], list[Problem]] = lambda _: []
-        """After an update, returns whether a container has only called the old address."""
+        """A function that returns a problem if a container only calls a store's old address.
+
+        It is set after an update.
+        """
 
     @cached_property
     def _checks(self) -> list[ServiceCheck]:
-        """A consumer has nothing to acknowledge while its producer fails, so it comes last."""
+        """The check of each container in `callers`, callees first and consumers last.
+
+        A consumer has nothing to acknowledge while its producer fails.
+        """
         services = self._services
         if not services.description.callers:
             return []
@@ -124,7 +130,7 @@ class CallerWatch:
     # -- before a trial ----------------------------------------------------------------------------
 
     def learn(self) -> None:
-        """Raise TargetError unless all work."""
+        """Raise TargetError unless all callers work without a fault."""
         services = self._services
         for service in services.description.callers.keys() - set(services.names):
             if not services.description.callers[service].optional:
@@ -141,7 +147,10 @@ class CallerWatch:
             raise TargetError(f"Without any fault, {reason}. Make it work, or change {key}.")
 
     def prepare(self) -> None:
-        """Leave out those that an earlier fault has broken for good, so that the rest is tested."""
+        """Get the callers working before a trial, and learn the answers of their pages.
+
+        Those that an earlier fault has broken for good are left out, so that the rest is tested.
+        """
         since = LIVE.now() - RECENT_S
         if self._needed and self._record_links():
             since = LIVE.now()
@@ -165,7 +174,7 @@ class CallerWatch:
             self._left_out.setdefault(name, problems[0])
 
     def _record_links(self) -> bool:
-        """Return whether that has closed connections."""
+        """Record the links from callers to stores, and return whether any had to be cut for it."""
         links, traffic = self._recorder, self._traffic
         pairs = {
             (service_of(check.name), callee)
@@ -233,7 +242,7 @@ class CallerWatch:
     # -- after its faults --------------------------------------------------------------------------
 
     def probes(self, since: float) -> list[HealthProbe]:
-        """Return those of all containers. Their stores have worked from `since`."""
+        """Return the health probes of all callers, whose stores have worked from `since`."""
         checks = [check for check in self._needed if check.name not in self._broken]
         probes = [self._probe(one, one.find_absence, is_symptom=one.is_telling) for one in checks]
         probes += [self._probe(one, one.find_failures) for one in checks]
@@ -266,7 +275,10 @@ class CallerWatch:
         return HealthProbe(_PROBE, run, is_symptom=is_symptom, dependent=check.name)
 
     def _find_missing_requests(self, check: ServiceCheck, since: float) -> list[Problem]:
-        """The last step. A new process that cannot bear a closed connection must keep its own."""
+        """Return the requests that a container fails to make, as the last step of its check.
+
+        A new process that cannot bear a closed connection keeps its connections.
+        """
         is_new = check.started_at > self._prepared_at
         is_fragile = service_of(check.name) in self._services.fragile
         self._services.stalled.discard(check.name)
@@ -286,7 +298,7 @@ class CallerWatch:
         return any(check.name == name for check in self._checks)
 
     def find_problems(self, name: str, since: float) -> list[Problem]:
-        """Take all steps for one container, outside a trial."""
+        """Run all steps of one container's check outside a trial, and return its problems."""
         check = next(one for one in self._checks if one.name == name)
         self._visit_pages()
         return (

@@ -31,11 +31,17 @@ curl() {
 }
 export -f curl
 """
-"""A line that was copied from a browser would take an error's page for a success."""
+"""A shell function that makes `curl` fail on an HTTP error.
+
+A line that was copied from a browser would take an error's page for a success.
+"""
 
 
 class Visitor(Containers):
-    """The container with this id. No fault hits it, so its events are not followed."""
+    """The visitor's container, in which the user's commands run.
+
+    No fault hits it, so its events are not followed.
+    """
 
     def __init__(self, engine: Engine, id: str) -> None:
         super().__init__(engine, label="")
@@ -53,14 +59,17 @@ class Visitor(Containers):
         return self._replayers[-1]
 
     def run(self, command: UserCommand) -> str:
-        """See `ContainerShells.run`. A browser's "Copy as cURL" quotes for bash."""
+        """Run a user's command in the visitor, and return its output. Raises EngineError.
+
+        The shell is bash, for which a browser's "Copy as cURL" quotes.
+        """
         if command.key in _WITH_STRICT_CURL:
             options = "set -o pipefail\n" if command.key == "write" else ""
             command = replace(command, text=f"{_STRICT_CURL}{options}{command.text}")
         return self._shells.run(VISITOR, replace(command, shell="bash"))
 
     def close(self) -> None:
-        """End its shells."""
+        """End the visitor's shells."""
         for replayer in self._replayers:
             replayer.close()
         self._shells.close()

@@ -22,7 +22,7 @@ F = TypeVar("F")
 
 
 def lacks_seal(description: Description) -> bool:
-    """Return whether a `Disaster` needs another copy than the other tests have, if any."""
+    """Return whether a `Disaster` needs a sealed copy that the other tests do not have."""
     return bool(description.backups and (description.may_call or not description.copy))
 
 

@@ -30,7 +30,9 @@ from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 
 
 class CopyStarters:
-    """One for each application. `close` removes their seeds, so remove the copies first.
+    """Keeps a `CopyStarter` and a guard for each application of a run.
+
+    `close` removes their seeds, so remove the copies first.
 
     With a `keeper`, the processes of a run share the seed of their first copy.
     """
@@ -54,7 +56,10 @@ class CopyStarters:
     def get(
         self, application: Application, description: Description, say: Callable[[str], None]
     ) -> CopyStarter:
-        """Return the starter of an application. Raises TargetError and BackendError."""
+        """Return the object that starts an application's copies, after taking its seed if needed.
+
+        Raises TargetError and BackendError.
+        """
         key = _key_of(application)
         if key in self._starters:
             return self._starters[key]
@@ -105,7 +110,7 @@ def _key_of(application: Application) -> str:
 
 
 def _pack(starter: CopyStarter) -> bytes:
-    """Leave out what belongs to this process."""
+    """Pickle a starter, without the engine and the callback that belong to this process."""
 
     class Packer(pickle.Pickler):
         def persistent_id(self, value: object) -> str | None:

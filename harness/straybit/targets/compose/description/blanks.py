@@ -13,11 +13,14 @@ from straybit.targets.compose.description.description import Description
 BLANK_COMMAND = "COMMAND"
 BLANK_KEYS = ("KEY", "SECRET")
 BLANK_SECRETS = {name: name.upper() for name in SECRETS}
-"""What `straybit init` leaves for the user to replace."""
+"""The placeholder that `straybit init` writes for each secret, for the user to replace."""
 
 
 def find_blanks(as_written: Description) -> Iterator[tuple[str, str]]:
-    """Yield the service, group or store of each blank, and a line about it."""
+    """Yield the owner of each placeholder left by `straybit init`, and a line about it.
+
+    The owner is a service, a group or a store.
+    """
     if as_written.traffic == BLANK_COMMAND:
         yield "", f"`traffic` is still {BLANK_COMMAND}; replace that word"
     for key, commands in as_written.commands.items():
@@ -32,7 +35,7 @@ def find_blanks(as_written: Description) -> Iterator[tuple[str, str]]:
 
 
 def find_untested(as_written: Description, groups: Mapping[str, Collection[str]]) -> dict[str, str]:
-    """Return the line about the first blank of each service."""
+    """Return a line about the first placeholder of each service that still has one."""
     untested: dict[str, str] = {}
     for name, line in find_blanks(as_written):
         for service in groups.get(name, [name]):
@@ -60,7 +63,7 @@ def without_services(description: Description, services: Collection[str]) -> Des
 
 
 def is_worth_starting(rest: Description) -> bool:
-    """Return whether such a description can still show damage."""
+    """Return whether a description can still show damage without its untested services."""
     has_pairs = bool(rest.write) == bool(rest.read) and bool(rest.put) == bool(rest.get)
     can_see = rest.has_store or bool(rest.state or rest.callers)
     return has_pairs and rest.traffic != BLANK_COMMAND and can_see

@@ -32,7 +32,7 @@ FILES_KEY = f"{KEY}-files"
 """In a model, the key with the paths of the files that it was read from, if they are known."""
 _FOR_VISITOR = ("prepare", "healthy", "traffic")
 _PAIR = ("write", "read")
-"""The visitor may have several of these, as in `visitor/upload`."""
+"""The two commands of which the visitor may have several pairs, as in `visitor/upload`."""
 IGNORED_KEYS = ("may_restore", "copy_mounts")
 """Stored descriptions have these permissions, which a copy does not need."""
 
@@ -187,19 +187,19 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def described_services(self) -> set[str]:
-        """The services without which a test cannot do what it says."""
+        """The services that the description names as stores, callers, or places of commands."""
         proxies = (store.proxies for store in self.stores.values())
         named = [*self.commands.values(), *self.groups.values(), *proxies]
         return set(self.driven).union(self.s3, self.callers, *named)
 
     @property
     def has_store(self) -> bool:
-        """Whether it tells the workload how to write."""
+        """Whether the description gives the workload a way to write data."""
         return bool(self.s3 or self.write or self.put or self.stores or self.visits)
 
     @property
     def describes_cluster(self) -> bool:
-        """Whether it is about nodes that talk to each other by themselves."""
+        """Whether the description is about nodes that talk to each other by themselves."""
         has_nodes = self.healthy or self.groups or self.stores
         return bool(has_nodes or self.checks or isinstance(self.traffic, dict))
 
@@ -363,7 +363,10 @@ def describe_ignored(files: Sequence[Path]) -> Iterator[str]:
 
 
 def refuse_hosts(sources: Mapping[str, str], advice: str = "") -> None:
-    """Raise EngineError for these hosts, if there are any. `sources` says where each was found."""
+    """Raise EngineError if there is any host in `sources`, since faults could damage it.
+
+    `sources` says where each host was found.
+    """
     if not sources:
         return
     host, source = next(iter(sources.items()))

@@ -31,7 +31,9 @@ NEEDS_RESET = (
 
 
 class ComposeData:
-    """Tries each store without a fault. Methods raise TargetError and BackendError.
+    """Finds the stores of a compose application, and tries each without a fault.
+
+    Methods raise TargetError and BackendError. Methods raise TargetError and BackendError.
 
     `run_traffic` returns whether the traffic passed, and `is_as_learned` compares the state.
     """
@@ -126,18 +128,21 @@ class ComposeData:
         self.stores.append(store)
 
     def retire_topics(self) -> None:
-        """See `Topics.retire`."""
+        """Give the next test a new topic in each store that is a broker."""
         for store in self.stores:
             store.topics.retire()
             store.adapt(())
 
     def _unused_name(self, name: str) -> str:
-        """Logs tell stores apart by their names, and a group may be called S3."""
+        """Return a name for a store that no other store has.
+
+        Logs tell stores apart by their names, and a group may be called S3.
+        """
         is_taken = any(store.name == name for store in self.stores)
         return f"the commands of {name}" if is_taken else name
 
     def admit(self, store: Store) -> None:
-        """Check a store to which the workload has just written."""
+        """Raise TargetError if the workload's writes to a store clash with `state` or `reset`."""
         if not self._is_as_learned():
             raise TargetError(
                 f"{store.name}: the workload changes what `state` prints. "

@@ -26,7 +26,7 @@ from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.writes.pairs import values_in
 
 MIN_TIMEOUT_S = 3.0
-"""Each command that times out takes a new shell, which is slow."""
+"""The shortest time limit for a command. One that times out takes a new shell, which is slow."""
 
 _KINDS = {
     "write": Kind.ADD,
@@ -62,7 +62,7 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
 
     @override
     def add(self, key: str, value: bytes) -> None:
-        """See KeyConnection. Only the value is stored, as an id that tells its key."""
+        """Run `write` with the value as its id. The key is not stored, since the id tells it."""
         self.run("write", ID=value.decode())
 
     @override
@@ -102,7 +102,10 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
 
 
 def _with_variables(command: str, **variables: str) -> str:
-    """Replacing the text also works inside single quotes, and in an image without a shell."""
+    """Return a command with its variables filled in, or exported if it does not name them.
+
+    Replacing the text also works inside single quotes, and in an image without a shell.
+    """
     for name, value in variables.items():
         command, count = re.subn(rf"\${name}\b|\$\{{{name}\}}", value, command)
         if not count:
@@ -121,7 +124,7 @@ def _commands_by_node(host: ComposeHost) -> dict[str, dict[str, str]]:
 
 
 def command_clients(host: ComposeHost) -> Store | None:
-    """Return all nodes that have such commands, as if they were one store."""
+    """Return one store for all nodes that have commands such as `write` and `read`."""
     services = host.services
     description = services.description
     commands = _commands_by_node(host)

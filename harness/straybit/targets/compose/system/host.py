@@ -100,9 +100,9 @@ class ComposeHost(TargetHost):
         self.other_gaps: dict[str, None] = {}
         """A sentence for each thing that a fault could not test."""
         self.gaps: list[Gap] = list(services.copy.gaps if services.copy else ())
-        """What the copy lacks, and what a fault has needed in vain."""
+        """The coverage gaps: what the copy lacks, and what a fault needed but did not find."""
         self.defects: list[Defect] = []
-        """What the faults have shown apart from the result of their trials."""
+        """The defects that faults have shown, apart from the results of their trials."""
         self._exits: list[Exit] = []
         self._next_event = 0
         self._attached_at = services.clock.unix_now()
@@ -122,7 +122,7 @@ class ComposeHost(TargetHost):
         )
 
     def node_of(self, container: str) -> str:
-        """Return the name that stands for this container alone."""
+        """Return the node name of a container, which does not also mean its replicas."""
         return node_of(container, list(self.services))
 
     def new_events(self) -> list[TrafficEvent]:
@@ -133,7 +133,7 @@ class ComposeHost(TargetHost):
         return events
 
     def recognise(self) -> None:
-        """Call `learn_links`, and stop recording."""
+        """End the baseline: detect each link's protocol, and stop recording."""
         self.learn_links()
         self.proxy.reset()
         self.logs.end_baseline()
@@ -209,7 +209,7 @@ class ComposeHost(TargetHost):
         return unsaved
 
     def save_points(self) -> dict[str, str]:
-        """See DrivenStore."""
+        """Return the mount point to which each store's node says it will save when it stops."""
         return {name: point for one in self.driven for name, point in one.save_points().items()}
 
     def used_links(self) -> Mapping[str, str]:
@@ -236,18 +236,21 @@ class ComposeHost(TargetHost):
         return self.links.survey().describe_untouched(link, toxic_type, direction, attributes or {})
 
     def server(self, service: str) -> str:
-        """See Backend. In a cluster, each replica is a server of its own."""
+        """Return the server that a service or a node belongs to.
+
+        In a cluster, each replica is a server of its own.
+        """
         container = container_of(without_port(service))
         return container if self.services.description.describes_cluster else service_of(container)
 
     def exits(self) -> tuple[Exit, ...]:
-        """See Backend. Each exit includes the last line of the container's log."""
+        """Return the exits of containers so far, each with the last line of its log."""
         for exit in self.services.exits()[len(self._exits) :]:
             self._exits.append(msgspec.structs.replace(exit, words=self.services.last_line(exit)))
         return tuple(self._exits)
 
     def away(self) -> tuple[str, ...]:
-        """See Backend."""
+        """Return a line for each container that is down on purpose."""
         if any(map(self.services.ended, self.services.names)):
             with suppress(EngineError):  # `exits` reports an engine that is gone
                 self.services.replacements.catch_up()
@@ -258,12 +261,15 @@ class ComposeHost(TargetHost):
         )
 
     def doubts(self) -> tuple[str, ...]:
-        """See Backend. Toxics that only record traffic are ignored."""
+        """Return a line for each fault still in effect: toxics, and containers that are down.
+
+        Toxics that only record traffic are ignored.
+        """
         doubts = [line for line in self.proxy.doubts() if " toxic observe-" not in line]
         return (*doubts, *self.away())
 
     def watch_host(self) -> HostWatch:
-        """See Backend."""
+        """Return a watch that notices when this machine or the proxy stalls."""
         return HostWatch(STALL_S, proxy=self.proxy, has_company=self.has_company)
 
     def names(self) -> list[str]:
@@ -272,11 +278,11 @@ class ComposeHost(TargetHost):
         return list(dict.fromkeys([*containers, *map(self.node_of, containers)]))
 
     def terminate(self, name: str) -> None:
-        """See Machines."""
+        """Stop the containers of a service or a node gracefully."""
         self.services.stop_together(self.containers_of(name), is_patient=True)
 
     def start(self, name: str, *, wait: bool = False) -> None:
-        """See Machines."""
+        """Start the containers of a service or a node. With `wait`, use `restart` for that."""
         if wait:
             self.restart(name)
             return
@@ -284,7 +290,7 @@ class ComposeHost(TargetHost):
             self.services.start_together(self.containers_of(name))
 
     def kill(self, *names: str) -> None:
-        """See Machines."""
+        """Kill the containers of services or nodes. Raises FlipIdError if one has exited."""
         containers = self.containers_of(*names)
         for container in containers:
             if self.services.ended(container) is not None:
@@ -292,16 +298,16 @@ class ComposeHost(TargetHost):
         self.services.kill(*containers)
 
     def pause(self, *names: str) -> None:
-        """See Machines."""
+        """Pause the containers of services or nodes."""
         self.services.pause(*self.containers_of(*names))
 
     def unpause(self, name: str) -> None:
-        """See Host."""
+        """Resume the paused containers of a service or a node."""
         for container in self.containers_of(name):
             self.services.unpause(container)
 
     def restart(self, name: str) -> None:
-        """See Host."""
+        """Restart the containers of a service or a node."""
         with _without_verdict_if_lost():
             self.services.restarts.restart(self.containers_of(name))
 

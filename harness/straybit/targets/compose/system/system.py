@@ -62,7 +62,7 @@ from straybit_faults.traffic import TrafficEvent
 CALL_TIMEOUT_S = 300.0
 """Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
 QUIET_RUNS = 2
-"""After a new complaint in the last baseline run, so many further runs must have none."""
+"""How many further baseline runs must have no new complaint, after one that had some."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -74,13 +74,13 @@ class SystemSetup:
     found_as: str = ""
     """The target with which a command can replay a trial, if there is one."""
     disks: CopyDisks | None = None
-    """None if the tests run on the user's own containers."""
+    """The disks of the copy, or None if the tests run on the user's own containers."""
     guard: AccessGuard | None = None
-    """What keeps a test from the original, if this is a copy."""
+    """The guard that keeps tests from the original, if this is a copy."""
     is_temporary: bool = False
     """Whether straybit has created all containers and volumes, and removes them at the end."""
     is_only_for_disaster: bool = False
-    """Whether it is sealed, although its description does not ask for that."""
+    """Whether the copy is sealed only for a `Disaster`, and not because its description asks."""
 
 
 _PLAIN_SETUP = SystemSetup()
@@ -95,7 +95,10 @@ class ComposeSystem(InstrumentedSystem):
     probe_advice = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
     application_replicas: Collection[str] | None = ()
     replacement_s = math.inf
-    """How long a new application would take, if one may replace this. No repair gets longer."""
+    """How long it would take to start a new application, if one may replace this one.
+
+    No repair gets longer than that.
+    """
     _is_cluster = False
 
     def __init__(
@@ -138,7 +141,7 @@ class ComposeSystem(InstrumentedSystem):
 
     @property
     def is_sealed(self) -> bool:
-        """Whether it is a copy that reaches no host at all."""
+        """Whether the system is a copy that reaches no outside host at all."""
         return self._services.copy is not None and not self._services.description.may_call
 
     @property
@@ -149,7 +152,7 @@ class ComposeSystem(InstrumentedSystem):
 
     @property
     def is_spent(self) -> bool:
-        """Whether it is a copy that the next test must not use."""
+        """Whether the system is a copy that the next test must not use."""
         return self.copy_disks is not None and self.copy_disks.is_spent
 
     def require_copy(self, fault: str) -> ApplicationCopy:
@@ -219,7 +222,10 @@ class ComposeSystem(InstrumentedSystem):
         self._announce_if_blind()
 
     def _announce_if_blind(self) -> None:
-        """Only a test can tell, since its fixtures may supply what x-straybit lacks."""
+        """Warn once if nothing in the description or the test could show damage.
+
+        Only a test can tell, since its fixtures may supply what x-straybit lacks.
+        """
         description = self._services.description
         has_data = description.state or description.has_store or description.own_data
         sees_damage = self._runs.has_traffic or has_data or self.has_clients()
@@ -293,7 +299,10 @@ class ComposeSystem(InstrumentedSystem):
 
     @override
     def find_defects(self) -> Sequence[Defect]:
-        """See InstrumentedSystem. A user who accepts an empty copy does not test the data."""
+        """Return the defects found apart from trials, such as a failed start on the user's data.
+
+        A user who accepts an empty copy does not test the data, and gets no such defect.
+        """
         copy = self._services.copy
         failures = copy.data_failures if copy and ALL_DATA not in self.accepted_gaps else {}
         of_start = (explain_failed_start(name, failure) for name, failure in failures.items())
@@ -307,7 +316,10 @@ class ComposeSystem(InstrumentedSystem):
 
     @override
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
-        """See InstrumentedSystem. Any service that talks to others may verify a checksum."""
+        """Return the containers without a log that could have reported a detection.
+
+        Any service that talks to others may verify a checksum.
+        """
         missing = self._services.without_log()
         if not missing:
             return ()
@@ -365,7 +377,10 @@ class ComposeSystem(InstrumentedSystem):
         return False
 
     def _try_renewal(self, within_s: float) -> bool | None:
-        """Return whether the data is as it was learned, or None if a restart could help."""
+        """Reset and run the traffic, and return whether the data is as in the baseline.
+
+        Return None if a restart could help.
+        """
         self._services.reset()
         if describe_failure(self._runs.run()) or not self._runs.is_as_learned():
             return None
@@ -373,7 +388,7 @@ class ComposeSystem(InstrumentedSystem):
 
     @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """See InstrumentedSystem. Record traffic on their links, which `felt` needs."""
+        """Record the traffic on the links of more flips, which `felt` needs."""
         self._watch_links(flips)
         self._services.restarts.close_gaps()
 
@@ -413,7 +428,10 @@ class ComposeSystem(InstrumentedSystem):
 
     @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> list[HealthProbe]:
-        """See InstrumentedSystem. After a disruption, one run of the traffic may pass by luck."""
+        """Return the probes of the containers, their health, the traffic and the callers.
+
+        After a disruption, the traffic runs in each round, since one run may pass by luck.
+        """
         try_traffic = self._runs.try_again if is_disrupted else self._runs.try_once
         return [
             HealthProbe("containers", self.health.absent, is_symptom=False),
@@ -457,7 +475,7 @@ class ComposeSystem(InstrumentedSystem):
 
     @override
     def drive(self, link: str) -> Iterable[Answer]:
-        """See System. The traffic is the same for all links."""
+        """Run the traffic once, and return its answers. It is the same for all links."""
         if not self._has_had_flips:
             # Before its first trial, a campaign cuts connections, which may make a service exit.
             if not self.backend.away():
@@ -468,7 +486,7 @@ class ComposeSystem(InstrumentedSystem):
 
     @override
     def reread(self) -> Iterable[Answer]:
-        """See System. Return the wrong answers that the traffic received during recovery."""
+        """Return the wrong answers that the traffic received during the recovery."""
         return self._runs.wrong_answers
 
     @override
@@ -477,12 +495,12 @@ class ComposeSystem(InstrumentedSystem):
 
     @override
     def state(self) -> State:
-        """See System. Return the lines that differ from those of baseline runs."""
+        """Return the lines of `state` that differ from those of baseline runs."""
         return self._runs.read_state()
 
     @override
     def go_on(self) -> Iterator[Step]:
-        """See System. An application's traffic is synchronous, so one look is enough for it."""
+        """Ask for one reading of the state, since an application's traffic is synchronous."""
         yield None
 
     @override

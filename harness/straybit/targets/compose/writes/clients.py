@@ -20,7 +20,7 @@ Written = Mapping[str, str]
 
 
 class RequestError(BackendError):
-    """A request of a visit has failed."""
+    """Raised when a request of a visit has failed."""
 
     def __init__(self, message: str, stop: Stop) -> None:
         super().__init__(message)
@@ -28,11 +28,14 @@ class RequestError(BackendError):
 
 
 class RequestTimeoutError(RequestError, TimeoutError):
-    """A request of a visit got no reply in time."""
+    """Raised when a request of a visit got no reply in time."""
 
 
 class ApplicationClient(ABC):
-    """Thread-safe. Its methods raise BackendError, or TimeoutError if they got no answer."""
+    """Writes ids through an application, and reads them back.
+
+    It is thread-safe. Its methods raise BackendError, or TimeoutError if they got no answer.
+    """
 
     edits = False
     """Whether each write replaces the one before."""
@@ -52,15 +55,15 @@ class ApplicationClient(ABC):
     @property
     @abstractmethod
     def read_name(self) -> str:
-        """What messages call the read."""
+        """The name of the read in messages."""
 
     @abstractmethod
     def write(self, id: str) -> Written:
-        """Store an id. To return is to acknowledge it."""
+        """Store an id. If this returns, the application has acknowledged the write."""
 
     @abstractmethod
     def read(self, id: str, written: Written) -> str:
-        """Return the text that must have an id."""
+        """Read from the application, and return the text in which a stored id must appear."""
 
     def log_in(self) -> None:  # noqa: B027 - commands have no session
         """Begin a new session."""
@@ -87,7 +90,7 @@ class Replaying(Protocol):
         """Try to store an id without a session."""
 
     def read(self, id: str, written: Written) -> str:
-        """Return the last reply of `read`."""
+        """Send the requests of `read` for an id, and return the last reply."""
 
     def open_pages(self) -> None:
         """Send the requests of `pages`."""
@@ -131,7 +134,7 @@ class VisitClient(ApplicationClient):
             return self._replayer.write(id)
 
     def write_logged_out(self, id: str) -> Written:
-        """Like `write`, as if the server had ended the session."""
+        """Try to store an id as if the server had ended the session."""
         with self._naming_lines():
             return self._replayer.write_logged_out(id)
 

@@ -41,10 +41,10 @@ START_S = 20.0
 POLL_INTERVAL_S = 0.1
 WRITES = 30
 WRITES_FOR_LIST = 220
-"""More than the usual page of a list has."""
+"""How many writes test a read that lists all ids: more than the usual page of a list has."""
 MIN_WRITES = 12
 WRITING_S = 5.0
-"""After this time, it only makes `MIN_WRITES`."""
+"""How long a proof keeps writing, once it has made `MIN_WRITES`."""
 WRITES_AT_ONCE = 4
 MAX_READS_AT_ONCE = 8
 MAX_QUEUE_S = 2.0
@@ -75,7 +75,10 @@ class Flaw(StrEnum):
 
 
 class ProofError(TargetError):
-    """A proof has failed. `stop` is the request of a visit at which it did, if one has failed."""
+    """Raised when writes cannot be shown to be read back, even without a fault.
+
+    `stop` is the request of a visit that has failed, if one has.
+    """
 
     def __init__(self, message: str, flaw: Flaw, stop: Stop | None = None) -> None:
         super().__init__(message)
@@ -85,7 +88,10 @@ class ProofError(TargetError):
 
 @dataclass(frozen=True)
 class Proof:
-    """So many `writes` were read back, in so many `seconds`. The first showed after `delay_s`."""
+    """The result of a proof: how many `writes` were read back, and in how many `seconds`.
+
+    The first write showed after `delay_s`.
+    """
 
     writes: int
     seconds: float
@@ -99,7 +105,10 @@ def prove_visit(
     via: str = "",
     patience_s: float = PATIENCE_S,
 ) -> Proof:
-    """Prove a visit from this process, through the URL `via`. Raises ProofError and TargetError."""
+    """Check that a visit reads back what it writes, from this process through the URL `via`.
+
+    Raises ProofError and TargetError.
+    """
     if isinstance(visit, Visit):
         visit = parse_visit(dump_visit(visit), Path("visit.yaml"))
     with closing(Replayer(visit.visit, visit.choose_variables(variables), via=via)) as replayer:
@@ -243,14 +252,17 @@ class _Trial:
         raise ProofError(self._describe_unseen(id, patience_s), Flaw.UNSEEN)
 
     def show_edits(self, patience_s: float) -> None:
-        """Each must show before the next replaces it."""
+        """Make several edits, and require each to show before the next replaces it."""
         deadline = LIVE.now() + WRITING_S
         while len(self.written) < WRITES - 1 and LIVE.now() < deadline:
             self.show_one(patience_s, is_new_session=False)
         self.show_one(patience_s)
 
     def show_many(self, patience_s: float, *, has_workers: bool) -> None:
-        """Workers get only a few, since each may take them a while."""
+        """Make many writes, first in turn and then side by side, and require all to show.
+
+        An application with workers gets only a few, since each may take them a while.
+        """
         most = WRITES if self._client.asks_for_one else WRITES_FOR_LIST
         most = MIN_WRITES if has_workers else most
         deadline = LIVE.now() + WRITING_S
@@ -297,7 +309,7 @@ class _Trial:
         return answer if isinstance(answer, str) else ""
 
     def _await(self, ids: Sequence[str], patience_s: float) -> list[str]:
-        """Read until all show, or none of the rest has for so long. Return the rest."""
+        """Read until all ids show, or no more have for `patience_s`. Return the missing ones."""
         missing, progress_at = self._find_missing(ids), LIVE.now()
         while missing and LIVE.now() < progress_at + patience_s:
             LIVE.pause(POLL_INTERVAL_S)
