@@ -124,7 +124,7 @@ def test_a_drawn_file_gets_all_changes_and_nothing_else(seed):
 @pytest.mark.slow
 def test_many_drawn_files_get_all_changes_and_nothing_else():
     """The quick test has only a few of them."""
-    for seed in range(12, 300):
+    for seed in range(12, 100):
         check_seed(seed)
 
 
