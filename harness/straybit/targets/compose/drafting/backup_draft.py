@@ -81,7 +81,9 @@ class BackupDraft:
     def _suggest_everything(self) -> SuggestedBackup:
         """The stores come first, so that each file which a row names is in the backup, too."""
         usual = {store.nodes[0]: store.usual for store in self._included.values()}
-        backup, restore_files, restore = {}, {}, {}
+        backup: dict[str, str] = {}
+        restore_files: dict[str, str] = {}
+        restore: dict[str, str] = {}
         for service, commands in usual.items():
             backup |= _by_service(service, commands.backup)
             restore_files |= _by_service(service, commands.restore_files)
