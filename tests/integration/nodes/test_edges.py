@@ -9,6 +9,7 @@ import sys
 import msgspec
 import pytest
 import urllib3
+from idle_loop import run_on_own_clock
 from prometheus_client.parser import text_string_to_metric_families
 
 from straybit_nodes.__main__ import main
@@ -129,12 +130,12 @@ def dial(*rows, slow=True, timeout_s=0.05):
         finally:
             server.close()
 
-    return asyncio.run(listen_and_dial())
+    return run_on_own_clock(listen_and_dial())
 
 
 def test_an_address_in_the_table_is_dialled():
     """Dialling a known address connects to its listener."""
-    assert dial(7, timeout_s=30) == "connected"
+    assert dial(7) == "connected"
 
 
 def test_an_address_outside_the_table_is_a_black_hole():
@@ -143,10 +144,10 @@ def test_an_address_outside_the_table_is_a_black_hole():
     """
     error, seconds = dial(8)
     assert error is TimeoutError
-    assert seconds >= 0.04
-    error, seconds = dial(8, slow=False, timeout_s=30)
+    assert seconds == pytest.approx(0.05)
+    error, seconds = dial(8, slow=False)
     assert error is ConnectionRefusedError
-    assert seconds < 5
+    assert seconds == 0
 
 
 class Recorder:

@@ -5,12 +5,14 @@ from contextlib import asynccontextmanager
 
 import msgspec
 import pytest
+from idle_loop import run_on_own_clock
 
 from straybit_nodes.balancer import relay as relay_module
 from straybit_nodes.balancer.server import LIMITS, BalancerNode
 from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip.rules import Rules
+from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.storage.listener import Limits
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.storage.record import STAMP_HEADER, make_stamp, seal_stamp, unseal_stamp
@@ -92,17 +94,23 @@ class Backend:
         writer.close()
 
 
+class OnLoopClock(Machine):
+    def monotonic(self):
+        return asyncio.get_running_loop().time()
+
+
 def talk(tmp_path, script, *requests, member=None, deadline_s=1.0, limits=LIMITS):
     """Send `requests` over one connection.
 
     Return the replies, what storage nodes received, log lines and metrics.
     """
-    return asyncio.run(
+    return run_on_own_clock(
         _talk(tmp_path, script, requests, member or Member(), Rules(deadline_s=deadline_s), limits)
     )
 
 
 async def _talk(tmp_path, script, requests, member, rules, limits):
+    MACHINE.set(OnLoopClock())
     backend = Backend(script)
     server = await asyncio.start_server(backend.serve, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
@@ -296,8 +304,8 @@ def test_all_tries_together_have_a_deadline(tmp_path):
     """
     answer, heard, (line,), _ = talk(tmp_path, [None] * 3, PUT, deadline_s=0.2)
     assert answer.startswith(b"HTTP/1.1 503 ")
-    assert len(heard) <= 2  # if the first try ends late, no time is left for a second one
-    assert 0.19 <= line["seconds"] < 0.9
+    assert len(heard) == 2
+    assert line["seconds"] == pytest.approx(0.95 * 0.2, abs=0.001)  # the rest is for the answer
 
 
 def test_framing_is_kept(tmp_path):
