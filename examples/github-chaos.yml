@@ -1,6 +1,6 @@
 # Runs the chaos suite in containers behind Toxiproxy on every push. Copy this file to .github/workflows/chaos.yml.
 # Set the repository variable STRAYBIT_SOURCE to the path of a wheel or a checkout of straybit, or to a git+https URL.
-# It expects the suite in chaos-tests/, where `straybit init` writes it. For your own compose file, take github-own-nodes.yml.
+# It expects the suite in chaos-tests/, where `straybit init --model` writes it. For your own compose file, take github-own-nodes.yml.
 name: Chaos
 
 on: [push]

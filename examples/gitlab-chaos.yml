@@ -1,6 +1,6 @@
 # Runs the chaos suite in containers behind Toxiproxy. Add this job to .gitlab-ci.yml.
 # Set the CI/CD variable STRAYBIT_SOURCE to the path of a wheel or a checkout of straybit, or to a git+https URL.
-# It expects the suite in chaos-tests/, where `straybit init` writes it.
+# It expects the suite in chaos-tests/, where `straybit init --model` writes it.
 # The runner must be privileged and share /certs/client with its services, as those of GitLab.com do.
 chaos:
   image: python:3.12-trixie
