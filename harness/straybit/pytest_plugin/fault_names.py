@@ -1,42 +1,72 @@
-"""Tell before a test whether it has a kind of fault, such as `Disaster`.
+"""Tell from a test's code whether it uses a kind of fault, such as `Disaster`, or a method.
 
-This only saves time. A test whose `Disaster` is not found here runs again once it gets there.
+For faults, this only saves time. A test whose `Disaster` is not found here runs again once it gets
+there.
 """
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterator
-from types import CodeType, FunctionType
+import sysconfig
+from collections.abc import Iterator, Sequence
+from types import CodeType, FunctionType, MethodType, ModuleType
 
 import pytest
 
+_LIBRARIES = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
+_OWN_PACKAGES = ("straybit", "straybit_faults", "straybit_nodes")
+
 
 def uses_fault(item: pytest.Item, kind: type) -> bool:
-    """Look at the parameters of a test, at its code, and at the functions of its own module."""
-    is_value = any(value is kind or isinstance(value, kind) for value, _ in _walk(item))
-    return is_value or uses_name(item, kind.__name__)
+    """Return whether a test has a fault of this kind as a parameter, or names it in its code."""
+    return any(
+        value is kind or isinstance(value, kind) or kind.__name__ in names
+        for value, names in _walk(item)
+    )
 
 
 def uses_name(item: pytest.Item, name: str) -> bool:
-    """Return whether a test, or a function of its own module that it calls, mentions a name."""
-    return any(name in names for _, names in _walk(item))
+    """Return whether a test, its fixtures or the project's functions in them mention a name."""
+    info = getattr(item, "_fixtureinfo", None)  # pytest has no public way to ask
+    definitions = info.name2fixturedefs.values() if info else ()
+    fixtures = [overriding.func for *_, overriding in definitions]
+    return any(name in names for _, names in _walk(item, fixtures))
 
 
-def _walk(item: pytest.Item) -> Iterator[tuple[object, list[str]]]:
-    """Yield each value that a test uses, with the names in it if it is a function of its module."""
+def _walk(item: pytest.Item, fixtures: Sequence[object] = ()) -> Iterator[tuple[object, list[str]]]:
+    """Yield each value that a test uses, with the names in it if it is the project's function."""
     parameters = getattr(getattr(item, "callspec", None), "params", {})
     test = inspect.unwrap(getattr(item, "function", uses_fault))
-    values: list[object] = [test, *parameters.values()]
+    values: list[object] = [test, *parameters.values(), *fixtures]
     seen = set()
     for value in values:
         names = []
-        is_own = isinstance(value, FunctionType) and value.__module__ == test.__module__
-        if is_own and isinstance(value, FunctionType) and value not in seen:
-            seen.add(value)
-            names = list(_names_in(value.__code__))
-            values += [value.__globals__.get(name) for name in names]
+        function = _as_function(value)
+        if function and function not in seen and (function is test or _is_projects(function)):
+            seen.add(function)
+            names = list(_names_in(function.__code__))
+            used = [function.__globals__.get(name) for name in names]
+            values += [*used, *_members([*used, getattr(item, "cls", None)], names)]
         yield value, names
+
+
+def _as_function(value: object) -> FunctionType | None:
+    if not isinstance(value, FunctionType | MethodType | staticmethod | classmethod):
+        return None
+    function = inspect.unwrap(getattr(value, "__func__", value))  # type: ignore[arg-type]
+    return function if isinstance(function, FunctionType) else None
+
+
+def _is_projects(function: FunctionType) -> bool:
+    package = (function.__module__ or "").partition(".")[0]
+    return not (package in _OWN_PACKAGES or function.__code__.co_filename.startswith(_LIBRARIES))
+
+
+def _members(owners: Sequence[object], names: Sequence[str]) -> Iterator[object]:
+    """Yield the attributes with these names of the modules and classes among `owners`."""
+    for owner in owners:
+        if isinstance(owner, ModuleType | type):
+            yield from (inspect.getattr_static(owner, name, None) for name in names)
 
 
 def _names_in(code: CodeType) -> Iterator[str]:
