@@ -105,15 +105,15 @@ def test_a_section_does_what_it_says(page, blocks, tmp_path, warm_pytest):
 
 
 def test_every_block_of_the_readme_is_run():
-    """tests/docker runs the exception: the two commands for a compose file."""
+    """tests/docker runs the exception: the command for a compose file."""
     blocks = [block for blocks in sections(README).values() for block in blocks]
     commands, output = (block for block in blocks if not block.runs)
-    assert commands.code == "straybit init --file compose.yaml\npytest chaos-tests\n"
+    assert commands.code == "straybit test\n"
     assert output.language == "text"
 
 
 def test_the_readme_shows_drafted_tests():
-    """The output of the two commands names tests that `init` writes."""
+    """The output of that command names tests that `init` writes."""
     (output,) = sections(README)["Your own application"]
     titles = re.findall(r"^(?:passed|failed)  (.+?)  ", output.code, re.MULTILINE)
     assert titles
