@@ -19,6 +19,7 @@ from straybit.target import System
 from straybit.targets.announce import announce
 from straybit.targets.cluster_as_system import ClusterAsSystem
 from straybit.targets.compose.cluster import compose_site
+from straybit.targets.compose.system.present_test import PresentTest
 from straybit.targets.compose.system.system import ComposeSystem
 
 
@@ -47,10 +48,11 @@ def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
     cluster._unjudged.first_state = site.system.golden()
     if isinstance(system, ComposeSystem):
         cluster._workloads.is_replayable = True
-        system.data.has_workload = lambda: cluster._workloads.has_data
-        system.data.stores_in_use = lambda: cluster._workloads.stores_in_use
-        brings_own = overrides.has_clients or overrides.workload
-        system.has_clients = lambda: bool(brings_own or system.data.stores_in_use())
+        test = PresentTest(
+            workloads=cluster._workloads,
+            brings_clients=bool(overrides.has_clients or overrides.workload),
+        )
+        system.backend.begin_test(test)
     cluster._target_system = system  # last, because later attributes are set on the system
     return cluster
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 import time
 from collections.abc import Iterator
@@ -168,10 +169,14 @@ def _await_steady(target_name: str, guard: Guard, host: ProcessHost, within_s: f
 
 
 class ReusableSystem(Renewable):
-    """A started system, which can be used again if nothing is wrong with it."""
+    """A started system, which can be used again if nothing is wrong with it.
 
-    def __init__(self, system: System) -> None:
+    `replacement_s` is how long a new one would take, if one may replace it.
+    """
+
+    def __init__(self, system: System, replacement_s: float = math.inf) -> None:
         self.system = system
+        self._replacement_s = replacement_s
         self._baseline = TargetView(system).golden()
 
     def fits(self, *, needs_seal: bool) -> bool:
@@ -220,7 +225,8 @@ class ReusableSystem(Renewable):
         """
         if not isinstance(self.system, ComposeSystem):
             return False
-        if not self.system.renew(has_waited=_has_waited_in_vain(self.system)):
+        has_waited = _has_waited_in_vain(self.system)
+        if not self.system.renew(self._replacement_s, has_waited=has_waited):
             if self.system.is_temporary:
                 announce("Creating the cluster again, which is quicker than repairing it.")
             return False
@@ -273,6 +279,5 @@ def start_reusable(
         copies=copies,
         needs_seal=needs_seal,
     ) as system:
-        if isinstance(system, ComposeSystem) and system.is_temporary:
-            system.replacement_s = time.monotonic() - began
-        yield ReusableSystem(system)
+        may_be_replaced = isinstance(system, ComposeSystem) and system.is_temporary
+        yield ReusableSystem(system, time.monotonic() - began if may_be_replaced else math.inf)

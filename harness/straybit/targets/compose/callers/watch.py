@@ -13,7 +13,7 @@ cause, and the pages of a front have caused the requests of the services behind 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import cached_property, partial
 
 from straybit.backends import BackendError
@@ -74,11 +74,7 @@ class CallerWatch:
         """The services whose connections straybit has closed."""
         self._prepared_at = 0.0
         """When `prepare` has last ended; 0 until then."""
-        self.find_stale_calls: Callable[[str], list[Problem]] = lambda _: []
-        """A function that returns a problem if a container only calls a store's old address.
-
-        It is set after an update.
-        """
+        self._last_checks: list[Callable[[str], list[Problem]]] = []
 
     @cached_property
     def _checks(self) -> list[ServiceCheck]:
@@ -283,7 +279,16 @@ class CallerWatch:
         is_fragile = service_of(check.name) in self._services.fragile
         self._services.stalled.discard(check.name)
         missing = check.find_missing_requests(since, may_close=not (is_new and is_fragile))
-        return missing or self.find_stale_calls(check.name)
+        return missing or [problem for find in self._last_checks for problem in find(check.name)]
+
+    @contextmanager
+    def also_checking(self, find_problems: Callable[[str], list[Problem]]) -> Iterator[None]:
+        """During the block, give each container that passes all steps to one more check."""
+        self._last_checks.append(find_problems)
+        try:
+            yield
+        finally:
+            self._last_checks.remove(find_problems)
 
     def behind(self, name: str) -> list[str]:
         """Return a container and the `callers` that it calls; or all, for the whole application."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 
 from straybit.backends.clock import LIVE
@@ -51,14 +51,11 @@ class ComposeData:
         self._is_erased_by_reset = False
         self._deferred: list[Store] = []
         self.stores: list[Store] = []
-        self.stores_in_use: Callable[[], Sequence[Store]] = tuple
-        """Returns the stores that the current test writes to, also with its own clients."""
-        self.has_workload: Callable[[], bool] = lambda: False
 
     @property
     def forbids_reset(self) -> bool:
         """Whether a reset would erase writes that may still be read back."""
-        return self._is_erased_by_reset and self.has_workload()
+        return self._is_erased_by_reset and self._host.test.has_data
 
     def learn(self) -> None:
         """Find the stores of x-straybit."""

@@ -20,6 +20,7 @@ from straybit.backends.target_host import TargetHost
 from straybit.causes.records import Defect
 from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.gaps import Gap
+from straybit.chaos.history.problems import Problem
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
 from straybit.journal.unsaved import UnsavedData
@@ -39,6 +40,7 @@ from straybit.targets.compose.network.traffic import TEST, link_ends, link_name,
 from straybit.targets.compose.own_data.application import ApplicationData
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.system.node_logs import NodeLogs
+from straybit.targets.compose.system.present_test import PresentTest
 from straybit.targets.compose.writes.application import ApplicationWrites
 from straybit.targets.compose.writes.tracker import IdTracker
 from straybit.targets.compose.writes.visits import VisitProbe, find_reached_links, open_visits
@@ -103,6 +105,7 @@ class ComposeHost(TargetHost):
         """The coverage gaps: what the copy lacks, and what a fault needed but did not find."""
         self.defects: list[Defect] = []
         """The defects that faults have shown, apart from the results of their trials."""
+        self.test = PresentTest()
         self._exits: list[Exit] = []
         self._next_event = 0
         self._attached_at = services.clock.unix_now()
@@ -124,6 +127,10 @@ class ComposeHost(TargetHost):
     def node_of(self, container: str) -> str:
         """Return the node name of a container, which does not also mean its replicas."""
         return node_of(container, list(self.services))
+
+    def begin_test(self, test: PresentTest) -> None:
+        """Serve another test from now on."""
+        self.test = test
 
     def new_events(self) -> list[TrafficEvent]:
         """Return the recorded traffic since the last call."""
@@ -164,6 +171,10 @@ class ComposeHost(TargetHost):
     def count_s3_servers(self) -> None:
         """Tell the S3 endpoints how many servers their requests may have reached so far."""
         self.s3_endpoints.count_servers(self.calls(), map(service_of, self.services.names))
+
+    def try_uploads(self) -> list[Problem]:
+        """Probe the known servers behind each S3 endpoint, and return the failures."""
+        return self.s3_endpoints.probe_every_server(self.s3_endpoints.automatic)
 
     def calls(self) -> list[tuple[str, str]]:
         """Return the caller and the callee of each link that has been used."""

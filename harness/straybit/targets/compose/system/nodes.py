@@ -11,10 +11,8 @@ from typing_extensions import override
 
 from straybit.chaos.errors import TargetError
 from straybit.target import Answer, State, Step, System
-from straybit.targets.announce import announce
 from straybit.targets.compose.system.host import ComposeHost
 from straybit.targets.compose.system.system import ComposeSystem, SystemSetup
-from straybit.targets.compose.system.traffic_answers import describe_failure
 from straybit.targets.compose.system.traffic_runs import Send
 
 OWN_PACE_S = 30.0
@@ -50,18 +48,6 @@ class ComposeNodes(ComposeSystem):
                     f"`state` prints nothing in {service}, so a wrong value could not show. "
                     "Let it print what the node holds."
                 )
-
-    def _try_renewal(self, within_s: float) -> bool | None:
-        if self._readiness.await_health(within_s):
-            return None
-        self._services.reset()
-        if describe_failure(self._runs.run()):
-            return None
-        if self._runs.is_as_learned():
-            return True
-        # A node that restarts would only get the wrong value back from its peers.
-        announce("An earlier test has left wrong values, and no `reset` removes them.")
-        return False
 
     @override
     def drive(self, link: str) -> Iterable[Answer]:

@@ -9,50 +9,30 @@ For the nodes of a cluster, see `nodes.py`.
 from __future__ import annotations
 
 import math
-import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from typing_extensions import override
 
 from straybit.backends import BackendError
-from straybit.backends.containers.containers import service_of
-from straybit.causes.records import Advice, Defect
-from straybit.chaos.checkers.attribution import receiver_of
-from straybit.chaos.checkers.data.protocol import Risk
-from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.faults.flips import toxic_of
-from straybit.chaos.gaps import ALL_DATA, Gap
-from straybit.chaos.history.hindrances import Hindrance
-from straybit.chaos.history.problems import Problem, sentences
-from straybit.chaos.history.records import TrialHistory, WriteTrace
-from straybit.chaos.history.rot import RotReceipt
-from straybit.chaos.instruments import HealthProbe, InstrumentedSystem, PendingUpdate
-from straybit.chaos.workload.connections.store import DataWatch, UpdateWatch
-from straybit.engine.experiment.runner import BASELINE_RUNS
+from straybit.chaos.history.problems import sentences
+from straybit.chaos.instruments import HealthProbe
 from straybit.target import Answer, Notice, State, Step
 from straybit.targets.announce import announce
-from straybit.targets.compose.callers.ports import await_servers
-from straybit.targets.compose.containers.application_copy import ApplicationCopy
-from straybit.targets.compose.containers.dead import find_dead
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.original_access import AccessGuard
 from straybit.targets.compose.disks.copy_disks import CopyDisks
-from straybit.targets.compose.errors import FailingTestError
-from straybit.targets.compose.evidence.changed_mounts import blame_changed_mounts
-from straybit.targets.compose.evidence.check_advice import DISK_CHECK
-from straybit.targets.compose.evidence.damage_memory import find_earlier_damage, remember_damage
 from straybit.targets.compose.evidence.log_notices import LogNotices
-from straybit.targets.compose.evidence.remedies import explain_history
-from straybit.targets.compose.evidence.start_advice import explain_failed_start
-from straybit.targets.compose.network.traffic import link_ends, without_port
+from straybit.targets.compose.system.baseline import BaselineRuns
 from straybit.targets.compose.system.data import ComposeData
 from straybit.targets.compose.system.host import ComposeHost
+from straybit.targets.compose.system.observed import ObservedApplication
 from straybit.targets.compose.system.readiness import Readiness
+from straybit.targets.compose.system.renewal import Renewal
 from straybit.targets.compose.system.traffic_answers import describe_failure
 from straybit.targets.compose.system.traffic_runs import Send, TrafficRuns
-from straybit.targets.compose.system.unnamed_checks import suggest_checks
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -61,8 +41,6 @@ from straybit_faults.traffic import TrafficEvent
 
 CALL_TIMEOUT_S = 300.0
 """Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
-QUIET_RUNS = 2
-"""How many further baseline runs must have no new complaint, after one that had some."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -86,26 +64,19 @@ class SystemSetup:
 _PLAIN_SETUP = SystemSetup()
 
 
-class ComposeSystem(InstrumentedSystem):
+class ComposeSystem(ObservedApplication):
     """The system of a compose file. `send` runs its traffic once; None if it has none."""
 
-    backend: ComposeHost
     steady_s = 0.0
     call_within_s = CALL_TIMEOUT_S
     probe_advice = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
     application_replicas: Collection[str] | None = ()
-    replacement_s = math.inf
-    """How long it would take to start a new application, if one may replace this one.
-
-    No repair gets longer than that.
-    """
     _is_cluster = False
 
     def __init__(
         self, host: ComposeHost, send: Send | None, setup: SystemSetup = _PLAIN_SETUP
     ) -> None:
-        self.backend = host
-        self._services = host.services
+        super().__init__(host)
         self.copy_disks = setup.disks
         self.guard = setup.guard
         self.is_temporary = setup.is_temporary
@@ -118,12 +89,9 @@ class ComposeSystem(InstrumentedSystem):
             check: f"No log line matched {pattern!r}. If one should, check the service's log level."
             for check, pattern in description.checks.items()
         }
-        self.accepted_gaps = description.accept_gaps
-        self.has_clients: Callable[[], bool] = lambda: False
-        """Returns whether the current test brings clients or traffic of its own."""
         self._has_announced_blindness = False
         self.health = ContainerHealth(host.services, host.driver_probe)
-        self._readiness = Readiness(host.services, self.health, self.try_uploads)
+        self._readiness = Readiness(host.services, self.health, host.try_uploads)
         self._log_notices = LogNotices(host.services)
         self._has_had_flips = False
         self._events: list[TrafficEvent] = []
@@ -137,6 +105,20 @@ class ComposeSystem(InstrumentedSystem):
             host,
             run_traffic=lambda: not describe_failure(self._runs.run()),
             is_as_learned=self._runs.is_as_learned,
+        )
+        self._baseline = BaselineRuns(
+            host,
+            self._runs,
+            readiness=self._readiness,
+            log_notices=self._log_notices,
+            data=self.data,
+        )
+        self._renewal = Renewal(
+            host,
+            self._runs,
+            health=self.health,
+            readiness=self._readiness,
+            is_cluster=self._is_cluster,
         )
 
     @property
@@ -155,66 +137,9 @@ class ComposeSystem(InstrumentedSystem):
         """Whether the system is a copy that the next test must not use."""
         return self.copy_disks is not None and self.copy_disks.is_spent
 
-    def require_copy(self, fault: str) -> ApplicationCopy:
-        """Return the copy that the tests run on. Raises UnsupportedError if there is none."""
-        if self._services.copy is None:
-            raise UnsupportedError(
-                f"{fault} needs a copy of the application, because it could destroy your data. "
-                "Remove `copy: false` from x-straybit"
-            )
-        return self._services.copy
-
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
-        self._services.require_logs(self._services.description.notices, "`notices` in x-straybit")
-        began = time.monotonic()
-        try:
-            self._record_baseline()
-        except (TargetError, BackendError):
-            if limits := self.limits_reached(began):  # any other advice would mislead
-                raise TargetError(f"Before any fault, {limits[0]}.") from None
-            raise
-
-    def _record_baseline(self) -> None:
-        began = time.monotonic()
-        if self._runs.has_traffic and self._services.description.callers and self._services.copy:
-            await_servers(self._services, self._services.start_timeout_s)
-        if problems := self._readiness.await_health():
-            raise TargetError(
-                f"The application did not work within {time.monotonic() - began:.0f} s, "
-                f"without any fault: {problems[0]}"
-            )
-        self.backend.own_data.learn()
-        states = []
-        for _ in range(BASELINE_RUNS):
-            states.append(self._run_baseline())
-            has_complained = self._log_notices.learn()
-        if has_complained:  # it may have been a late message of the start
-            for _ in range(QUIET_RUNS):
-                states.append(self._run_baseline())
-                self._log_notices.learn(must_be_quiet=True)
-        self._services.learn_state(*states[-2:])
-        self.tainted_baseline = find_earlier_damage(self._services)
-        self._services.forget_finished()
-        self.data.learn()
-        self.backend.recognise()
-        self.backend.callers.learn()
-        self.data.learn_application()
-
-    def _run_baseline(self) -> dict[str, str]:
-        """Run the traffic once after a reset, and return what the `state` commands print."""
-        self._services.reset()
-        if failure := describe_failure(self._runs.run()):
-            raise FailingTestError(failure)
-        state = self._services.print_state()
-        self.try_uploads()
-        self.backend.s3_endpoints.send_baseline(len(self._services.names))
-        return state
-
-    def try_uploads(self) -> list[Problem]:
-        """Probe the known servers behind each S3 endpoint, and return the failures."""
-        endpoints = self.backend.s3_endpoints
-        return endpoints.probe_every_server(endpoints.automatic)
+        self.tainted_baseline = self._baseline.record()
 
     def note_disturbance(self) -> None:
         """Forget that the traffic has passed, because a fault has begun or ended."""
@@ -228,7 +153,7 @@ class ComposeSystem(InstrumentedSystem):
         """
         description = self._services.description
         has_data = description.state or description.has_store or description.own_data
-        sees_damage = self._runs.has_traffic or has_data or self.has_clients()
+        sees_damage = self._runs.has_traffic or has_data or self.backend.test.has_clients
         if not (sees_damage or self._has_announced_blindness):
             self._has_announced_blindness = True
             announce(
@@ -249,95 +174,6 @@ class ComposeSystem(InstrumentedSystem):
             )
             announce(untouched)
 
-    @override
-    def describe_reaction(self, check: str, receipt: Receipt) -> str:
-        if check not in self._services.description.checks or receipt.sent is None:
-            return ""
-        node = without_port(receiver_of(receipt))
-        return self.backend.logs.describe(check, node, since=receipt.sent, event="got the message")
-
-    @override
-    def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
-        return self.backend.logs.describe(
-            check or DISK_CHECK, receipt.node, since=receipt.at, event="got the damaged file"
-        )
-
-    @override
-    def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
-        with suppress(BackendError):  # advice must not change a verdict
-            return list(suggest_checks(self.backend, history))
-        return ()
-
-    @override
-    def trace_writes(self, history: TrialHistory) -> WriteTrace:
-        return self.backend.writes.trace(history)
-
-    @override
-    def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
-        services = self._services
-        advice: Iterable[Advice] = explain_history(
-            history,
-            risks,
-            processes=services.processes,
-            groups=services.description.groups,
-            upstreams=self.backend.s3_endpoints.upstreams,
-            suggest_volumes=self.backend.edits.suggest_volumes,
-        )
-        if (copy := services.copy) and copy.version is not copy.first_version:
-            advice = blame_changed_mounts(advice, history, copy.next_up)
-        return self.backend.edits.with_steps(advice, history.surveys)
-
-    @override
-    def find_update(self) -> PendingUpdate:
-        copy = self.require_copy("The rehearsal of an update")
-        return PendingUpdate(copy.has_update, copy.next_up.describe(), copy.next_up.gaps)
-
-    @override
-    def describe_pending_update(self) -> str:
-        copy = self._services.copy
-        return copy.next_up.describe() if copy and copy.next_up.changes else ""
-
-    @override
-    def find_defects(self) -> Sequence[Defect]:
-        """Return the defects found apart from trials, such as a failed start on the user's data.
-
-        A user who accepts an empty copy does not test the data, and gets no such defect.
-        """
-        copy = self._services.copy
-        failures = copy.data_failures if copy and ALL_DATA not in self.accepted_gaps else {}
-        of_start = (explain_failed_start(name, failure) for name, failure in failures.items())
-        return [*of_start, *self.backend.defects]
-
-    @override
-    def find_gaps(self) -> Sequence[Gap]:
-        copy = self._services.copy
-        view_gaps = copy.find_view_gaps() if copy else ()
-        return [*self.backend.gaps, *self.backend.callers.list_new_titles(), *view_gaps]
-
-    @override
-    def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
-        """Return the containers without a log that could have reported a detection.
-
-        Any service that talks to others may verify a checksum.
-        """
-        missing = self._services.without_log()
-        if not missing:
-            return ()
-        if check is not None and check not in self._services.description.checks:
-            involved = {check}  # a service, or a check of a client
-        else:
-            involved = {service_of(without_port(node)) for node in nodes}
-            involved.update(*map(link_ends, self.backend.used_links()))
-        return [name for name in missing if service_of(name) in involved]
-
-    @override
-    def limits_reached(self, since: float) -> Sequence[str]:
-        return self._services.limits.reached(since)
-
-    @override
-    def remember_damage(self) -> None:
-        remember_damage(self._services)
-
     def release_disks(self) -> None:
         """End a test's faults of disks. A copy that they have damaged `is_spent` afterwards."""
         if self.copy_disks is not None:
@@ -349,42 +185,15 @@ class ComposeSystem(InstrumentedSystem):
         self.backend.s3_endpoints.forget_bucket()
         return self._readiness.await_restart()
 
-    def renew(self, *, has_waited: bool = False) -> bool:
-        """Start the services that have exited, reset the data, and return whether that worked.
-
-        If the first attempt fails, also restart the services that call other services,
-        unless the whole application can be replaced instead.
-        If so, and a trial `has_waited` for it in vain, only a start is worth another wait.
-        """
+    def renew(self, replacement_s: float = math.inf, *, has_waited: bool = False) -> bool:
+        """Try to bring it back to its baseline, and return whether that worked; see `Renewal`."""
         copy = self._services.copy
         if self.is_spent or (copy and copy.has_data):  # a repair may not bring that back
             return False
+        self._has_had_flips = False
         with suppress(BackendError, ProxyError):
-            self.backend.links.reset()
-            self._has_had_flips = False
-            within_s = self.replacement_s
-            attempts: list[Collection[str]] = [()]
-            if within_s == math.inf:
-                attempts.append(self._services.proxies.callers())
-            elif has_waited and not self.health.absent():
-                within_s = 0.0
-            for restart in attempts:
-                self._services.revive(restart, within_s=within_s)
-                self.backend.s3_endpoints.forget_bucket()
-                if (is_renewed := self._try_renewal(within_s)) is not None:
-                    self._runs.forget()
-                    return is_renewed
+            return self._renewal.run(replacement_s, has_waited=has_waited)
         return False
-
-    def _try_renewal(self, within_s: float) -> bool | None:
-        """Reset and run the traffic, and return whether the data is as in the baseline.
-
-        Return None if a restart could help.
-        """
-        self._services.reset()
-        if describe_failure(self._runs.run()) or not self._runs.is_as_learned():
-            return None
-        return True
 
     @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
@@ -440,38 +249,6 @@ class ComposeSystem(InstrumentedSystem):
             HealthProbe("traffic", try_traffic, overwrites=self._runs.is_complete),
             *self.backend.callers.probes(since),
         ]
-
-    @override
-    def watch_own_data(self) -> Sequence[DataWatch]:
-        self._begin_trial()
-        return self.backend.own_data.watch()
-
-    @override
-    def watch_update(self) -> UpdateWatch:
-        self._begin_trial()
-        return self.backend.own_data.watch_update()
-
-    def _begin_trial(self) -> None:
-        self.backend.writes.begin_trial()
-        self.backend.hindrances.begin_trial()
-
-    @override
-    def find_dead(self, since: float) -> Sequence[str]:
-        return [self.backend.node_of(name) for name in find_dead(self._services, since)]
-
-    @override
-    def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
-        with suppress(BackendError):  # without evidence, there is no excuse
-            return list(self.backend.hindrances.find(node, since))
-        return ()
-
-    @override
-    def quote_log(self, node: str) -> str:
-        return self.backend.logs.quote(node)
-
-    @override
-    def quote_logs_since(self, dependent: str, since: float) -> str:
-        return self.backend.logs.quote_since(dependent, since)
 
     @override
     def drive(self, link: str) -> Iterable[Answer]:

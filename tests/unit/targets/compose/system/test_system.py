@@ -19,6 +19,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.unread_logs import UnreadLogs
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.system.nodes import ComposeNodes
+from straybit.targets.compose.system.present_test import PresentTest
 from straybit.targets.compose.system.system import ComposeSystem
 from straybit_faults.clock import RemoteClock
 
@@ -34,6 +35,8 @@ def host_of(shop):
         services=shop,
         s3_endpoints=S3Endpoints(),
         driven=[],
+        test=PresentTest(),
+        try_uploads=list,
         visits={},
         driver_probe=lambda _: None,
         callers=Mock(probes=lambda since: []),
@@ -184,6 +187,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     backend.driver_probe = lambda _: None
     backend.visits, backend.learn_visited_links = {}, Mock()
     backend.s3_endpoints = S3Endpoints()
+    backend.test, backend.try_uploads = PresentTest(), list
 
     def send():
         backend.proxy.flow()
@@ -307,12 +311,12 @@ def undescribed(shop):
 
 def test_trials_that_cannot_see_damage_say_so_once(undescribed, caplog):
     """An earlier test with clients does not use up the warning."""
-    undescribed.has_clients = lambda: True
+    undescribed.backend.test = PresentTest(brings_clients=True)
     undescribed.announce_limits([], aftershock=False)
     undescribed.note_disturbance()
     assert "damage cannot be seen" not in caplog.text
 
-    undescribed.has_clients = lambda: False
+    undescribed.backend.test = PresentTest()
     undescribed.announce_limits([], aftershock=False)
     undescribed.announce_limits([], aftershock=False)
     assert caplog.text.count("damage cannot be seen") == 1

@@ -103,7 +103,8 @@ class ServiceUpdate(ApplicationChange):
     @override
     def start(self) -> str:
         self._started_at = LIVE.now()
-        self._host.callers.find_stale_calls = self._find_stale_calls
+        checking = self._host.callers.also_checking(self._find_stale_calls)
+        self._system.disks.agents.enter_context(checking)  # for as long as the placeholders run
         with self._explaining():
             error = self._compose.up()
             self._new = set[IPv4Address]().union(*self._find_addresses().values())

@@ -1,0 +1,26 @@
+"""What a compose application must know about the test that uses it now."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from straybit.chaos.trial.workloads import Workloads
+
+
+@dataclass(frozen=True, kw_only=True)
+class PresentTest:
+    """The application outlives its tests. The defaults hold before the first one."""
+
+    workloads: Workloads | None = None
+    brings_clients: bool = False
+    """Whether its fixtures have clients or traffic of their own."""
+
+    @property
+    def has_clients(self) -> bool:
+        """Whether anything in it writes data."""
+        return self.brings_clients or bool(self.workloads and self.workloads.stores_in_use)
+
+    @property
+    def has_data(self) -> bool:
+        """Whether it has stored data that it may read back."""
+        return self.workloads is not None and self.workloads.has_data
