@@ -15,7 +15,10 @@ _REHEARSAL = "rehearse_update"
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Deselect the other tests with a cluster. Raises UsageError if no test rehearses an update."""
+    """Deselect the tests with a cluster that rehearse no update.
+
+    Raises UsageError if no test rehearses one.
+    """
     if not setting(config, "update-from"):
         return
     from straybit.pytest_plugin.fault_names import uses_name  # noqa: PLC0415 - only with this option
