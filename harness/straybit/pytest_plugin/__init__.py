@@ -48,6 +48,7 @@ from straybit.pytest_plugin.options import (
     pytest_addoption,
     refuse_check_options,
 )
+from straybit.pytest_plugin.plain_imports import import_plainly
 from straybit.pytest_plugin.progress import Progress
 from straybit.pytest_plugin.reports import CLUSTER_FIXTURE, RUN_ID
 from straybit.pytest_plugin.selection import SELECTION, Selection
@@ -98,6 +99,7 @@ def _is_checked(config: pytest.Config) -> bool:
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Start the proxy of `--straybit-check` before a conftest.py can connect or read an address."""
+    import_plainly(early_config)
     if _is_checked(early_config):
         from straybit.apps.scan.pytest.startup import start_check  # noqa: PLC0415 - only for a check
 
