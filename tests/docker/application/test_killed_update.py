@@ -24,7 +24,7 @@ for number, statements in enumerate(json.loads(os.environ["MIGRATIONS"])):
     if not db.execute(f"SELECT 1 FROM versions WHERE number = {number}").fetchall():
         for statement in statements:
             db.execute(statement.replace("RECORD", f"INSERT INTO versions VALUES ({number})"))
-            time.sleep(0.2)  # as a larger table would take
+            time.sleep(0.2)  # a slow statement, during which the kill can land
 """
 ANSWER = "answer = lambda _: connect().execute('SELECT count(body) FROM notes').fetchone()"
 

@@ -1,9 +1,10 @@
-"""Name a cluster's images, and check that they are present before anything starts."""
+"""Inspect images, and check that those of a cluster are present before anything starts."""
 
 from __future__ import annotations
 
 import os
 from importlib.metadata import version
+from typing import Any
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import Engine, EngineError
@@ -54,15 +55,27 @@ def require_images(engine: Engine) -> None:
         raise BackendError("; ".join(problems.values()))
 
 
-def read_labels(engine: Engine, name: str) -> dict[str, str] | None:
-    """Return the labels of an image, or None if the engine lacks it. Raises EngineError."""
+def inspect_image(engine: Engine, name: str) -> dict[str, Any]:
+    """Return the engine's details of an image. Raises EngineError, also if it is missing."""
+    details: dict[str, Any] = engine.ask(
+        lambda api: api.inspect_image(name),  # type: ignore[no-untyped-call]
+        f"the image {name} cannot be inspected",
+    )
+    return details
+
+
+def find_image(engine: Engine, name: str) -> dict[str, Any]:
+    """Return the details of an image, or none if the engine lacks it. Raises EngineError."""
     try:
-        image = engine.ask(
-            lambda api: api.inspect_image(name),  # type: ignore[no-untyped-call]
-            f"the image {name} cannot be inspected",
-        )
+        return inspect_image(engine, name)
     except EngineError as error:
         if error.reason == "not found":
-            return None
+            return {}
         raise
+
+
+def read_labels(engine: Engine, name: str) -> dict[str, str] | None:
+    """Return the labels of an image, or None if the engine lacks it. Raises EngineError."""
+    if not (image := find_image(engine, name)):
+        return None
     return (image.get("Config") or {}).get("Labels") or {}

@@ -2,33 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
-from functools import partial
-from typing import Any
+from collections.abc import Callable, Collection
 
-from docker import APIClient
-
-from straybit.backends.containers.engine import Engine, EngineError, ask_docker
+from straybit.backends.containers.engine import Engine, ask_docker
+from straybit.backends.containers.images import find_image
 from straybit.targets.compose.containers.application import COMPOSE_TIMEOUT_S
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.description.asking import ask_about_model
 from straybit.targets.compose.description.links import Model
 from straybit.waiting import waiting_for
-
-
-def inspect_image(engine: Engine, image: str) -> Mapping[str, Any]:
-    """Return what the engine says about an image; nothing if it lacks it. Raises EngineError."""
-    try:
-        reply: Mapping[str, Any] = engine.ask(partial(_inspect, image), image)
-    except EngineError as error:
-        if error.reason == "not found":
-            return {}
-        raise
-    return reply
-
-
-def _inspect(image: str, api: APIClient) -> Any:  # noqa: ANN401 - JSON
-    return api.inspect_image(image)  # type: ignore[no-untyped-call]
 
 
 def name_image(model: Model, service: str) -> str:
@@ -39,7 +21,7 @@ def name_image(model: Model, service: str) -> str:
 def pull_missing(engine: Engine, images: Collection[str], say: Callable[[str], None]) -> None:
     """Pull each image that the engine lacks, so that no tag moves. Raises EngineError."""
     for image in sorted(set(images)):
-        if not inspect_image(engine, image):
+        if not find_image(engine, image):
             say(f"Pulling {image}.")
             with waiting_for(f"the pull of {image}", COMPOSE_TIMEOUT_S):
                 what = f"{image} cannot be pulled"

@@ -11,13 +11,14 @@ from typing import Any
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.details import Config, ContainerDetails, parse_details
 from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.images import find_image
 from straybit.chaos.errors import TargetError
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.next_up import NextUp
 from straybit.targets.compose.containers.programs import command_lines, guess_store
 from straybit.targets.compose.copying.contents import find_content_variables
-from straybit.targets.compose.copying.images import inspect_image, name_image, pull_missing
+from straybit.targets.compose.copying.images import name_image, pull_missing
 from straybit.targets.compose.copying.keys import require_known_keys
 from straybit.targets.compose.copying.linked_sources import follow_inner_links
 from straybit.targets.compose.copying.measuring import measure_usage
@@ -148,8 +149,8 @@ class Original:
         if (container := self.containers.get(service)) is None:
             return name_image(self.model, service)
         name = container.config.image
-        has_moved = inspect_image(self._engine, name).get("Id") != container.image
-        is_there = has_moved and inspect_image(self._engine, container.image)
+        has_moved = find_image(self._engine, name).get("Id") != container.image
+        is_there = has_moved and find_image(self._engine, container.image)
         return container.image if is_there else name
 
     @cached_property
@@ -173,7 +174,7 @@ class Original:
         return self._read_configs(self.next_images)
 
     def _read_configs(self, images: Mapping[str, str]) -> dict[str, Mapping[str, Any]]:
-        replies = {image: inspect_image(self._engine, image) for image in set(images.values())}
+        replies = {image: find_image(self._engine, image) for image in set(images.values())}
         return {service: replies[image].get("Config") or {} for service, image in images.items()}
 
     @cached_property

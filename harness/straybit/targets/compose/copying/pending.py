@@ -7,9 +7,10 @@ from dataclasses import dataclass
 
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.images import find_image
 from straybit.chaos.gaps import Gap
 from straybit.targets.compose.containers.next_up import NextUp, ServiceChange
-from straybit.targets.compose.copying.images import inspect_image, name_image
+from straybit.targets.compose.copying.images import name_image
 from straybit.targets.compose.copying.versions import Versions
 
 
@@ -62,7 +63,7 @@ class PendingChanges:
         )
 
     def _id_of(self, image: str) -> str:
-        return str(inspect_image(self.engine, image).get("Id", ""))
+        return str(find_image(self.engine, image).get("Id", ""))
 
     def _find_gaps(self, change: ServiceChange) -> Iterator[Gap]:
         service, container = change.service, self.containers.get(change.service)

@@ -12,6 +12,7 @@ from typing import Any
 
 from straybit.backends.containers.details import ContainerDetails, parse_details
 from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.images import find_image
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
@@ -26,7 +27,6 @@ from straybit.targets.compose.copying.created_mounts import (
 from straybit.targets.compose.copying.hooks import with_hooks
 from straybit.targets.compose.copying.images import (
     build_image,
-    inspect_image,
     name_image,
     pull_missing,
 )
@@ -126,7 +126,7 @@ def _as_created(
     is_same: bool,
 ) -> Model:
     """If compose finds the settings the same, any other difference is the engine's own doing."""
-    image = inspect_image(engine, container.image).get("Config")
+    image = find_image(engine, container.image).get("Config")
     if is_same or image is None:  # without its defaults, no other setting can be compared
         settings = created_settings.policy_as_created(service, container)
     else:
@@ -135,7 +135,7 @@ def _as_created(
         gate.learn_environment(container.config.environment.items())
 
     declared = service.get("volumes") or []
-    image = image or inspect_image(engine, container.config.image).get("Config") or {}
+    image = image or find_image(engine, container.config.image).get("Config") or {}
     mounts = mounts_as_created(service, container, image, volumes)
     has_other_data = any(one not in declared and not one.get("read_only") for one in mounts)
     changed = {
@@ -184,7 +184,7 @@ def _fetch_images(application: Application, versions: Versions, say: Callable[[s
             elif builds[0] != builds[1] or name not in versions.first_services:
                 _rename_image(model, name, f"straybit-{application.project}-{name}:{tag}".lower())
                 build_image(model, name, say)
-            elif not inspect_image(application.engine, name_image(model, name)):
+            elif not find_image(application.engine, name_image(model, name)):
                 build_image(model, name, say)
 
 

@@ -12,6 +12,7 @@ from typing import Any
 from docker import APIClient
 
 from straybit.backends.containers.engine import Engine
+from straybit.backends.containers.images import inspect_image
 from straybit.targets.compose.containers.creation import (
     create_container,
     inspect_with_network_names,
@@ -20,7 +21,6 @@ from straybit.targets.compose.containers.succession import SUBSTITUTES
 from straybit.targets.compose.description.links import Model
 from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.maintenance import settings
-from straybit.targets.compose.maintenance.settings import Reply
 
 
 def create_substitute(
@@ -54,12 +54,6 @@ def create_substitute(
     for path in settings.injected_files(old, service):
         engine.ask(partial(copy_file, files_from or id, name, path), f"{path} cannot be copied")
     return new_id
-
-
-def inspect_image(engine: Engine, image: str) -> Reply:
-    """Return the details of an image. Raises EngineError."""
-    reply: Reply = engine.ask(lambda api: api.inspect_image(image), image)  # type: ignore[no-untyped-call]
-    return reply
 
 
 def copy_file(source: str, target: str, path: str, api: APIClient) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.images import inspect_image
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.maintenance.settings import Reply, changes_of_upgrade
-from straybit.targets.compose.maintenance.substitutes import inspect_image
 from straybit.targets.compose.maintenance.substitution import Substitution
 from straybit.targets.compose.network.node_names import container_of
 from straybit.targets.compose.system.system import ComposeSystem

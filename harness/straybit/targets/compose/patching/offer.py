@@ -15,12 +15,13 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from straybit.backends.containers.images import find_image
 from straybit.causes.changes import StoreFlag, list_additions
 from straybit.causes.fix import Fix
 from straybit.journal.unsaved import UnsavedData
 from straybit.report.suite.saving_steps import CONSENT, list_warnings, write_script
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.copying.images import inspect_image, name_image
+from straybit.targets.compose.copying.images import name_image
 from straybit.targets.compose.patching.patch import Patch, patch_files
 
 FOLDER = Path("straybit-fix")
@@ -121,7 +122,7 @@ def remove_offer() -> None:
 def _read_image_command(application: Application, service: str) -> list[str]:
     if not application.model["services"].get(service):
         return []
-    image = inspect_image(application.engine, name_image(application.model, service))
+    image = find_image(application.engine, name_image(application.model, service))
     return list((image.get("Config") or {}).get("Cmd") or ())
 
 
