@@ -55,7 +55,7 @@ class Connection(ABC):  # noqa: B024 - the capabilities have the abstract method
     starts_processes = False
     """Whether operations take processor time, so that more of them make each one slower."""
     reads_at_once = 1
-    """How many threads may each `get` a key through it at the same time."""
+    """How many threads may each `get` a key through this connection at the same time."""
     max_batch = 1
     """How many values one request can write."""
 

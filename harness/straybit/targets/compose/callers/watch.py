@@ -51,7 +51,9 @@ _PROBE = "callers"
 
 
 class CallerWatch:
-    """Methods raise BackendError and ProxyError.
+    """Checks that the `callers` work and the visitor is served, before and during trials.
+
+    Methods raise BackendError and ProxyError.
 
     Each of `visits` returns what fails in a session that began after the given time.
     """
@@ -283,7 +285,7 @@ class CallerWatch:
 
     @contextmanager
     def also_checking(self, find_problems: Callable[[str], list[Problem]]) -> Iterator[None]:
-        """During the block, give each container that passes all steps to one more check."""
+        """During the block, add a last check for each container that passes all others."""
         self._last_checks.append(find_problems)
         try:
             yield

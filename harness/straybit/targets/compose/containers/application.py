@@ -199,7 +199,7 @@ class Application(ContainerGroup):
         return True
 
     def _learn_secrets_of(self, running: Sequence[ContainerSummary]) -> None:
-        """Learn the values with which containers were created. Their files may have changed."""
+        """Learn the secrets in the variables of running containers, as the files may differ."""
         variables = []
         for summary in running:
             if details := self.inspect(summary.id):

@@ -17,13 +17,18 @@ from straybit_faults.visit.protocol import Action, Call, Result, Setup, VisitErr
 
 PROGRAM = ("python3", "-P", "-m", "straybit_faults.visit.agent")
 CALL_TIMEOUT_S = 120.0
-"""Each request has a much shorter limit, so only a process that hangs reaches this one."""
+"""The time limit for one call to the replayer's process.
+
+Each request has a much shorter limit, so only a process that hangs reaches this one.
+"""
 
 _RESULT = msgspec.json.Decoder(Result)
 
 
 class VisitorReplayer:
-    """Has the methods of a `Replayer`, which also raise EngineError. Thread-safe.
+    """A `Replayer` that runs in the visitor's container.
+
+    Its methods may also raise EngineError. Thread-safe.
 
     `start` runs the `PROGRAM`: for the first call, and again if it has exited.
     """
@@ -38,23 +43,23 @@ class VisitorReplayer:
         self._is_closed = False
 
     def log_in(self) -> None:
-        """See Replayer."""
+        """Begin a new session with the visit's `login` requests."""
         self._call("log_in")
 
     def write(self, id: str) -> dict[str, str]:
-        """See Replayer."""
+        """Store an id with the visit's `write` requests, and return the values for its read."""
         return self._call("write", id).written
 
     def write_logged_out(self, id: str) -> dict[str, str]:
-        """See Replayer."""
+        """Try to store an id without a session."""
         return self._call("write_logged_out", id).written
 
     def read(self, id: str, written: Mapping[str, str]) -> str:
-        """See Replayer."""
+        """Send the visit's `read` requests for an id, and return the last reply."""
         return self._call("read", id, written).text
 
     def open_pages(self) -> None:
-        """See Replayer."""
+        """Send the requests of the visit's `pages`."""
         self._call("open_pages")
 
     def close(self) -> None:

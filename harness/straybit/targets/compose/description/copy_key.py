@@ -32,7 +32,7 @@ def _allows_copy(content: Model) -> bool:
 
 
 def may_have_writes(file: Path) -> bool:
-    """Return False if neither this description nor its compose file has `write` or `visits`."""
+    """Return whether a description or its compose files may have `write` or `visits`."""
     try:
         content = YAML(typ="base").load(read_text(file))
         described = content.get("x-straybit") or {}

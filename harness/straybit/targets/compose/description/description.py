@@ -34,7 +34,7 @@ _FOR_VISITOR = ("prepare", "healthy", "traffic")
 _PAIR = ("write", "read")
 """The two commands of which the visitor may have several pairs, as in `visitor/upload`."""
 IGNORED_KEYS = ("may_restore", "copy_mounts")
-"""Stored descriptions have these permissions, which a copy does not need."""
+"""The keys that are ignored: permissions in old descriptions, which a copy does not need."""
 
 T = TypeVar("T")
 
@@ -70,7 +70,7 @@ class TlsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Commands and patterns, most of them by service.
+    """The settings in `x-straybit`: commands and patterns, most of them by service.
 
     `reset` has commands that prepare each run of the test.
     `state` has commands that print the data stored by the test.

@@ -64,7 +64,10 @@ class BackupDraft:
         return subjects
 
     def lines(self) -> Iterator[str]:
-        """Yield the comment. A user's script may prune old backups, so none has been run."""
+        """Yield the lines of a comment that suggests the missing entries of `backups`.
+
+        A user's script may prune old backups, so none has been run.
+        """
         entries = {name: self._stores[name].usual for name in self._separate}
         if self._places:
             entries[EVERYTHING] = self._suggest_everything()
@@ -79,7 +82,10 @@ class BackupDraft:
             yield from (f"#   {line}" for line in _command_lines(suggestion))
 
     def _suggest_everything(self) -> SuggestedBackup:
-        """The stores come first, so that each file which a row names is in the backup, too."""
+        """Return the commands that back up and restore all stores and files together.
+
+        The stores come first, so that each file which a row names is in the backup, too.
+        """
         usual = {store.nodes[0]: store.usual for store in self._included.values()}
         backup: dict[str, str] = {}
         restore_files: dict[str, str] = {}

@@ -119,7 +119,7 @@ class DescriptionDraft:
         self.backups = BackupDraft(seen, self._find_stores_without_backups())
 
     def _find_stores_without_backups(self) -> dict[str, LackingStore]:
-        """Return the stores of keys that have no entry in `backups`, by the name for one."""
+        """Return the stores of keys that have no entry in `backups`, by the name for that entry."""
         seen = self._seen
         stores = {name: store.settings for name, store in self._stores.items()}
         stores.update(seen.description.stores)

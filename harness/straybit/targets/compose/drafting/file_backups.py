@@ -22,7 +22,10 @@ _PYTHON_BACKUP = (
 
 
 def find_own_places(seen: SeenApplication) -> list[DataPlace]:
-    """Return the SQLite files and the folders with data that a backup owes. Backups need none."""
+    """Return the SQLite files and the folders with data that a backup must include.
+
+    Folders that hold backups themselves are left out.
+    """
     drafted = (name for name, one in seen.drafted_callers.items() if not one.is_optional)
     compared = {*seen.description.own_data, *drafted}
     return [
@@ -40,7 +43,10 @@ def name_place(place: DataPlace) -> str:
 
 
 class FileBackup:
-    """The scripts for the `places` of one service, which runs these `command_lines`."""
+    """Writes the scripts that back up and restore the `places` of one service.
+
+    `command_lines` are those of the service's processes.
+    """
 
     def __init__(
         self, service: str, places: Sequence[DataPlace], command_lines: Sequence[str]

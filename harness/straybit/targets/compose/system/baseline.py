@@ -18,11 +18,14 @@ from straybit.targets.compose.system.traffic_answers import describe_failure
 from straybit.targets.compose.system.traffic_runs import TrafficRuns
 
 QUIET_RUNS = 2
-"""After a new complaint in the last baseline run, so many further runs must have none."""
+"""How many further baseline runs must have no new complaint, after one that had some."""
 
 
 class BaselineRuns:
-    """Runs the traffic, and lets each part learn from it. Raises TargetError and BackendError."""
+    """Records the baseline: runs the traffic, and lets each part of the system learn from it.
+
+    Methods raise TargetError and BackendError.
+    """
 
     def __init__(
         self,
@@ -41,7 +44,7 @@ class BaselineRuns:
         self._data = data
 
     def record(self) -> str:
-        """Return the earlier damage that has become a part of the baseline, if there is any."""
+        """Record the baseline, and return any earlier damage that has become a part of it."""
         self._services.require_logs(self._services.description.notices, "`notices` in x-straybit")
         began = time.monotonic()
         try:

@@ -129,7 +129,7 @@ class ComposeHost(TargetHost):
         return node_of(container, list(self.services))
 
     def begin_test(self, test: PresentTest) -> None:
-        """Serve another test from now on."""
+        """Note which test uses the application from now on."""
         self.test = test
 
     def new_events(self) -> list[TrafficEvent]:

@@ -9,18 +9,18 @@ from straybit.chaos.trial.workloads import Workloads
 
 @dataclass(frozen=True, kw_only=True)
 class PresentTest:
-    """The application outlives its tests. The defaults hold before the first one."""
+    """The test that uses the application now. The defaults hold before the first test."""
 
     workloads: Workloads | None = None
     brings_clients: bool = False
-    """Whether its fixtures have clients or traffic of their own."""
+    """Whether the test's fixtures have clients or traffic of their own."""
 
     @property
     def has_clients(self) -> bool:
-        """Whether anything in it writes data."""
+        """Whether the test writes data, with its own clients or through a workload."""
         return self.brings_clients or bool(self.workloads and self.workloads.stores_in_use)
 
     @property
     def has_data(self) -> bool:
-        """Whether it has stored data that it may read back."""
+        """Whether the test has stored data that it may read back."""
         return self.workloads is not None and self.workloads.has_data

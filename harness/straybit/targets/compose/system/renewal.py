@@ -33,7 +33,9 @@ class Renewal:
         self._is_cluster = is_cluster
 
     def run(self, replacement_s: float, *, has_waited: bool) -> bool:
-        """Return whether it has worked. Raises BackendError and ProxyError.
+        """Bring the application back to its baseline, and return whether that has worked.
+
+        Raises BackendError and ProxyError.
 
         `replacement_s` is how long a new application would take. No repair gets longer.
         If that is infinite, a second attempt also restarts the services that call others.
@@ -55,7 +57,10 @@ class Renewal:
         return False
 
     def _reset(self, within_s: float) -> bool | None:
-        """Return whether the data is as it was learned, or None if a restart could help."""
+        """Reset and run the traffic, and return whether the data is as in the baseline.
+
+        Return None if a restart could help.
+        """
         if self._is_cluster and self._readiness.await_health(within_s):
             return None
         self._services.reset()

@@ -186,7 +186,10 @@ class ComposeSystem(ObservedApplication):
         return self._readiness.await_restart()
 
     def renew(self, replacement_s: float = math.inf, *, has_waited: bool = False) -> bool:
-        """Try to bring it back to its baseline, and return whether that worked; see `Renewal`."""
+        """Try to bring the application back to its baseline, and return whether that worked.
+
+        See `Renewal`.
+        """
         copy = self._services.copy
         if self.is_spent or (copy and copy.has_data):  # a repair may not bring that back
             return False

@@ -42,7 +42,7 @@ class ApplicationClient(ABC):
     has_login = False
     """Whether `log_in` begins a new session."""
     may_lose_login = True
-    """Whether a fault may end a session that it cannot renew."""
+    """Whether a fault may end a session that the client cannot renew."""
     starts_processes = False
     advice = ""
     """What the user must check if no read shows a write."""

@@ -20,23 +20,29 @@ from straybit.targets.compose.writes.edits import EditHistory
 from straybit.targets.compose.writes.proof import count_readers, require_no_echo
 
 NEW_SESSION_S = 1.0
-"""A session of this age is as good as a new one."""
+"""The age up to which a session is as good as a new one."""
 TRUSTED_SESSION_S = 10.0
-"""Up to this age, so is one that still shows other ids."""
+"""The age up to which a session that still shows other ids is as good as a new one."""
 EDIT_PATIENCE_S = 2.0
 """How long a page may lack the last edit, before the next one replaces the evidence."""
 POLL_INTERVAL_S = 0.1
 
 
 def values_in(output: str, keys: Collection[str]) -> CountedValues:
-    """Return what `read` has shown. A changed id counts even if the right one is there, too."""
+    """Return the values of the keys that the output of `read` shows.
+
+    A changed id counts even if the right one is there, too.
+    """
     counts = count_values(output)
     values = {key: value_of(key) for key in counts}
     return CountedValues(values | find_changed_values(output, keys), counts)
 
 
 class VisitorPair(KeyConnection, BatchReader):
-    """Each write adds an id. All threads share it, since a read needs what its write has left."""
+    """A connection to an application in which each write adds an id.
+
+    All threads share it, since a read needs what its write has left.
+    """
 
     def __init__(self, client: ApplicationClient) -> None:
         self.client = client
@@ -74,7 +80,10 @@ class VisitorPair(KeyConnection, BatchReader):
 
     @override
     def get(self, key: str) -> bytes | None:
-        """See KeyConnection. A failure means that it is missing if other ids can be read."""
+        """Return a key's value if a read shows its id, or else None.
+
+        If the read fails, the id counts as missing only if other ids can be read.
+        """
         answer = self._look_for(key)
         if answer is not True and self.client.has_login:
             self._log_in_again(shows_others=self._shows_other_than(key))
@@ -95,7 +104,10 @@ class VisitorPair(KeyConnection, BatchReader):
         return self.client.read(value_of(key).decode(), self._written.get(key, {}))
 
     def _look_for(self, key: str) -> bool | BackendError:
-        """Return whether it is shown, or the application's error. Raise if there is no answer."""
+        """Read a key, and return whether its id is shown, or else the application's error.
+
+        Raise the error if the application has not answered.
+        """
         began = LIVE.now()
         try:
             is_shown = value_of(key).decode() in self._ask(key)
@@ -114,7 +126,10 @@ class VisitorPair(KeyConnection, BatchReader):
         return any(self._look_for(other) is True for other in others if other not in ("", key))
 
     def _log_in_again(self, *, shows_others: bool) -> bool:
-        """Return whether it did. An application may limit how often one can log in."""
+        """Log in again unless the session is recent, and return whether that was done.
+
+        An application may limit how often one can log in.
+        """
         max_age_s = TRUSTED_SESSION_S if shows_others else NEW_SESSION_S
         if not self.client.has_login or LIVE.now() - self._logged_in_at < max_age_s:
             return False
@@ -124,7 +139,10 @@ class VisitorPair(KeyConnection, BatchReader):
 
 
 class EditingPair(VisitorPair):
-    """Each write replaces the one before. See `edits.py`."""
+    """A connection to an application in which each write replaces the one before.
+
+    See `edits.py`.
+    """
 
     def __init__(self, client: ApplicationClient) -> None:
         super().__init__(client)

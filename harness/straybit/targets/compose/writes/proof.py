@@ -203,7 +203,7 @@ def require_plain_refusal(client: ApplicationClient, patience_s: float) -> None:
 
 
 def count_readers(read_s: float) -> int:
-    """Return how many reads may run at once, if one takes so long by itself."""
+    """Return how many reads may run at once, if a single one takes `read_s`."""
     if read_s * MAX_READS_AT_ONCE <= MAX_QUEUE_S:
         return MAX_READS_AT_ONCE
     return max(1, int(MAX_QUEUE_S / read_s))

@@ -46,7 +46,10 @@ def read_visits(
 
 
 def _route_to(file: VisitFile, model: Model) -> str:
-    """Any name but that of a service stands for the user's machine, whose ports the visitor has."""
+    """Return the URL at which the visitor reaches a visit's address.
+
+    Any name but that of a service stands for the user's machine, whose ports the visitor has.
+    """
     address = urlsplit(file.visit.address)
     services = model["services"].items()
     if any(address.hostname in names_of(name, service) for name, service in services):
@@ -94,7 +97,7 @@ def find_reached_links(visit: Callable[[], None], proxies: ProxyServer) -> set[t
 
 
 class VisitProbe:
-    """Whether the login of a visit works, and its `pages` show what they did."""
+    """A probe of whether a visit's login works, and its `pages` show what they did."""
 
     def __init__(self, client: VisitClient) -> None:
         self._client = client
