@@ -44,14 +44,15 @@ def run(tmp_path):
     (tmp_path / "docker").write_text(DOCKER)
     (tmp_path / "docker").chmod(0o755)
 
-    def run(data, fix=None, *, fails="nothing", content="old", consent=""):
+    def run(data, fix=None, *, fails="nothing", content="old", consent="", first=""):
         script = "\n".join(line for line in describe_steps(data) if line.startswith(" "))
         if fix:
             script = write_script(data, fix)
         path = f"{tmp_path}{os.pathsep}{os.defpath}"
+        command = ["sh", "-c", script, "apply.sh", first]
         (tmp_path / "calls").write_text("")
         variables = {"PATH": path, "FAILS": fails, "CONTENT": content, "GO_AHEAD": consent}
-        subprocess.run(["sh", "-c", script], cwd=tmp_path, env=variables, check=False)
+        subprocess.run(command, cwd=tmp_path, env=variables, check=False)
         return (tmp_path / "calls").read_text().splitlines()
 
     return run
@@ -187,10 +188,14 @@ def test_the_script_keeps_replicas_and_stopped_services_as_they_are(run):
     ],
 )
 def test_the_script_ends_at_a_failed_step(run, capfd, fails, last, advice):
-    """It says where the data is then, and a second run cannot overwrite that."""
+    """It says where the data is then, and how to go on. A second run cannot overwrite that."""
     data = replace(SHOP, containers=(container("web", store="redis"),))
     fix = Fix(OF_WEB.changes, (StoreCommand("web", "SAVE"),))
     calls = [call for call in run(data, fix, fails=fails) if not call.startswith("inspect")]
     assert calls[-1] == last
-    assert advice in capfd.readouterr().err
+    message = capfd.readouterr().err
+    assert advice in message
     assert run(data, fix) == []
+    resumed = run(data, fix, first=message.rpartition("go on with: sh apply.sh ")[2].strip())
+    first, *_, final = (call for call in resumed if not call.startswith("inspect"))
+    assert (first, final) == (last, "compose|up|-d|--no-recreate|--no-deps|web")

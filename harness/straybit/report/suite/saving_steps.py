@@ -27,20 +27,20 @@ CONSENT = "GO_AHEAD"
 
 _KEEP_FOLDER = f"Keep {FOLDER} until you have seen your data."
 _AFTER_FAILURE = {
-    Stage.PREPARE: (
-        "Nothing is stopped or replaced. Remove the cause, and repeat this script. Do not run `up` "
-        f"before that. If {FOLDER} is in the way, rename it: it may be from an earlier run."
-    ),
-    Stage.SAVE: (
-        "Nothing is replaced, but services may be stopped. Remove the cause, "
-        f"rename {FOLDER}, and repeat this script. Do not run `up` before that."
-    ),
-    Stage.REPLACE: (
-        f"Keep {FOLDER}: it may have the only copy of your files. Remove the cause, "
-        "and run that step and the later ones by hand."
-    ),
+    Stage.PREPARE: f"Nothing is stopped or replaced. Rename any {FOLDER} of an earlier run.",
+    Stage.SAVE: "Nothing is replaced, but services may be stopped.",
+    Stage.REPLACE: f"Keep any {FOLDER}: it may have the only copy of your files.",
 }
 """What the script says if a command fails, from each of these stages on."""
+_RESUMING = """
+first=${1:-1}
+skip() { step=$1; [ "$step" -lt "$first" ]; }
+fail() {
+  echo "Step $step has failed. $advice"
+  echo "Remove the cause without starting any container, and go on with: sh $0 $step"
+}
+trap 'fail >&2' EXIT"""
+"""To begin anew would not do: a stop has emptied each tmpfs, and each store in memory."""
 
 
 def merge_unsaved(parts: Iterable[UnsavedData]) -> UnsavedData:
@@ -141,11 +141,11 @@ def write_script(unsaved: UnsavedData, fix: Fix) -> str:
 
     commands = list_commands(unsaved, fix)
     advice = dict(_AFTER_FAILURE)
-    lines += ["", """trap 'echo "Step $step of $0 has failed. $advice" >&2' EXIT"""]
+    lines.append(_RESUMING)
     for number, command in enumerate(commands, 1):
         if sentence := advice.pop(command.stage, ""):
             lines += ["", f"advice={shlex.quote(sentence)}"]
-        lines.append(f"step={number}; {command.text}")
+        lines.append(f"skip {number} || {command.text}")
 
     has_folder = any(command.stage is Stage.RESTORE for command in commands)
     closing = f"Done. {_KEEP_FOLDER}" if has_folder else "Done."
