@@ -16,6 +16,7 @@ from straybit.chaos.history.visitor import VISITOR, name_visit, names_visitor
 from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
+from straybit.quoting.dollars import unescape_dollars
 from straybit.stores.settings import StoreSettings
 from straybit.targets.compose.description import backups, callers, forms, own_data, reach, stores
 from straybit.targets.compose.description.backups import BackupSettings
@@ -379,7 +380,7 @@ def refuse_hosts(sources: Mapping[str, str], advice: str = "") -> None:
 def description_as_written(model: Model) -> Description:
     """Return the description in a compose file, still with its groups. Raises TargetError."""
     # Compose escapes each dollar sign as `$$` in its output, so undo that.
-    unescaped = json.dumps(model.get(KEY) or {}).replace("$$", "$")
+    unescaped = unescape_dollars(json.dumps(model.get(KEY) or {}))
     values = json.loads(unescaped)
     if not isinstance(values, dict):
         raise DescriptionError(f"{KEY} must be a mapping. Its keys are {', '.join(_EXAMPLES)}.")
