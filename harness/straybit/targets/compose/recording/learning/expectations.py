@@ -1,0 +1,55 @@
+"""What a recorded reply says about the reply to a request that succeeds."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from urllib.parse import unquote, urlsplit
+
+from straybit.targets.compose.recording.exchanges import Exchange
+from straybit_faults.visit.records import Expect
+from straybit_faults.visit.templates import literal
+
+_SUCCESS = re.compile(r'"(?:success|ok)": ?true|"(?:result|status)": ?"(?:success|ok|pass)"', re.I)
+_FAILURES = ('"error":', '"errors":')
+_HEADINGS = (r"<h1\b[^<>]*>([^<>]{4,80})</h1>", r"<title>([^<>]{4,80})</title>")
+
+
+def expect_like(exchange: Exchange, new_words: Iterable[str]) -> Expect:
+    """Return what a reply must have. `new_words` differ in each write.
+
+    The status says little: a refused form may get 200, and a lost session a redirection.
+    """
+    if exchange.status // 100 == 3 and (location := exchange.reply_header("location")):
+        return Expect(status=exchange.status, to=_generalize(urlsplit(location).path, new_words))
+    if not exchange.may_change_data and exchange.status // 100 == 2:
+        return Expect()
+    if exchange.status != 200 or not exchange.text.lstrip().startswith("{"):
+        return Expect(status=exchange.status)
+    if success := _SUCCESS.search(exchange.text):
+        return Expect(status=200, shows=(success[0],))
+    return Expect(status=200, lacks=tuple(one for one in _FAILURES if one not in exchange.text))
+
+
+def _generalize(path: str, new_words: Iterable[str]) -> str:
+    """An address may have a word in another case, and with other characters for its spaces."""
+    letters = [_letters_of(word) for word in new_words]
+    segments = []
+    for segment in (path or "/").split("/"):
+        has_word = any(word in _letters_of(unquote(segment)) for word in letters)
+        segments.append("*" if has_word or re.search(r"\d", segment) else literal(segment))
+    return "/".join(segments)
+
+
+def _letters_of(text: str) -> str:
+    return re.sub(r"[\W_]", "", text.lower())
+
+
+def expect_page(exchange: Exchange) -> Expect:
+    """Return what a page must still show after a fault: its heading, or the start of a text."""
+    is_text = exchange.reply_header("content-type").startswith("text/plain")
+    for pattern in (r"\A\s*(.{4,40})",) if is_text else _HEADINGS:
+        if found := re.search(pattern, exchange.text):
+            steady = max(re.split(r"\S*\d\S*", found[1]), key=len).strip()  # without any count
+            return Expect(shows=(literal(steady),) if steady else ())
+    return Expect()

@@ -1,0 +1,193 @@
+"""The text of a recording that stands for the id, and the names that each write needs anew."""
+
+from __future__ import annotations
+
+import html
+import json
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from straybit.quoting.patterns import looks_random
+from straybit.targets.compose.recording.exchanges import Exchange
+from straybit.targets.compose.recording.learning.credentials import Passwords, is_token
+from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of
+
+MAX_WORDS_PER_FIELD = 40
+MIN_WORD_LENGTH = 4
+
+_PHRASE = re.compile(r"[^\W\d_][\w ,!?'-]{1,200}\.?")
+_WORD = re.compile(r"(?<![\w<\\/])[^\W\d_][^\W_]{3,}(?![\w=]|\\?\"?:)")
+"""The names of tags, attributes and properties inside a text are left out."""
+_NAMING = frozenset({"title", "name", "slug", "subject", "key", "label", "filename", "identifier"})
+_TYPED = _NAMING | {
+    *("", "body", "text", "content", "message", "summary", "description", "comment", "note"),
+    *("value", "notes", "caption"),
+}
+
+
+@dataclass(frozen=True)
+class Word:
+    """A text of the recording. If it `is_new`, it means the same wherever it occurs."""
+
+    text: str
+    is_new: bool
+
+    @property
+    def pattern(self) -> str:
+        """Finds it in a value. An ordinary word must be the whole value, or the name of a file."""
+        text = re.escape(self.text)
+        if self.is_new:
+            return rf"(?<![A-Za-z0-9]){text}(?![A-Za-z0-9])"
+        return rf"^{text}(?=\s*$|\.\w{{1,5}}$)"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Mark:
+    """What the request `write` has sent in a `field`, and the later replies `shown_by` have.
+
+    A file that is not text has no `word`, and gets the id at its end.
+    """
+
+    write: Exchange
+    field: Field
+    word: Word | None
+    shown_by: Sequence[Exchange]
+
+
+class Before:
+    """What the client has seen and sent before a request."""
+
+    def __init__(self, exchanges: Sequence[Exchange], request: Exchange) -> None:
+        self.exchanges = [one for one in exchanges if one.precedes(request)]
+
+    @cached_property
+    def _pages(self) -> str:
+        pages = (one for one in self.exchanges if not one.is_asset)
+        return "\n".join(
+            f"{one.target}\n{one.reply_header('location')}\n{one.text}" for one in pages
+        )
+
+    @cached_property
+    def _scripts(self) -> str:
+        return "\n".join(one.text for one in self.exchanges if one.is_script)
+
+    def is_in_pages(self, text: str) -> bool:
+        """Return whether an address or a reply other than a script has a text."""
+        return _has_word(self._pages, text)
+
+    def has(self, text: str) -> bool:
+        """Return whether anything has a text."""
+        return self.is_in_pages(text) or _has_word(self._scripts, text)
+
+
+def _has_word(document: str, text: str) -> bool:
+    forms = {text, html.escape(text), json.dumps(text)[1:-1], text.replace("'", "&#39;")}
+    patterns = (rf"{re.escape(form)}(?![A-Za-z0-9])" for form in forms if form in document)
+    return any(re.search(pattern, document) for pattern in patterns)
+
+
+def find_marks(exchanges: Sequence[Exchange], passwords: Passwords, suggested: str) -> list[Mark]:
+    """Return the best mark of each field that has one, the likeliest first.
+
+    `suggested` is a word that the user was asked to save.
+    """
+    login_path = passwords.logins[0].path if passwords.logins else None
+    ranked: dict[str | bytes, tuple[tuple[int, ...], Mark]] = {}
+    for write in exchanges:
+        is_login = write in passwords.logins and write.path == login_path
+        if not write.may_change_data or write.status >= 400:
+            continue
+        before = Before(exchanges, write)
+        later = [one for one in exchanges if write.precedes(one) and one.status // 100 == 2]
+        for field in fields_of(write):
+            if is_token(field) or passwords.is_password(field):
+                continue
+            if is_login and not (suggested and suggested in field.value):
+                continue
+            marks = _find_in_field(write, field, before, later, suggested)
+            scored = [(_rank(mark, before, suggested), mark) for mark in marks]
+            if not scored:
+                continue
+            rank, mark = max(scored, key=lambda pair: pair[0])
+            text = mark.word.text if mark.word else field.data
+            is_better = text in ranked and ranked[text][1].write is write and rank > ranked[text][0]
+            if text not in ranked or is_better:
+                ranked[text] = rank, mark
+    return [mark for _, mark in sorted(ranked.values(), key=lambda pair: pair[0], reverse=True)]
+
+
+def _find_in_field(
+    write: Exchange, field: Field, before: Before, later: Sequence[Exchange], suggested: str
+) -> Iterator[Mark]:
+    if field.data:
+        if shown_by := [one for one in later if one.reply == field.data]:
+            yield Mark(write=write, field=field, word=None, shown_by=shown_by)
+        return
+    if field.place not in (Place.BODY, Place.FILE, Place.FILE_NAME, Place.QUERY):
+        return
+    for text in _texts_in(field, suggested):
+        word = Word(text, is_new=not before.has(text))
+        if not re.search(word.pattern, field.value):
+            continue
+        if before.is_in_pages(text) and field.last_word not in _TYPED:
+            continue  # it was chosen from a list
+        if shown_by := [one for one in later if _shows(one, text)]:
+            yield Mark(write=write, field=field, word=word, shown_by=shown_by)
+
+
+def _shows(exchange: Exchange, text: str) -> bool:
+    is_program = exchange.is_asset and text not in exchange.target
+    return not is_program and _has_word(exchange.text, text)
+
+
+def _texts_in(field: Field, suggested: str) -> list[str]:
+    value = stem_of(field.value) if field.place is Place.FILE_NAME else field.value.strip()
+    if suggested and suggested in value:
+        return [suggested]
+    is_generated = looks_random(value) and " " not in value and field.last_word not in _TYPED
+    if is_generated:
+        return []
+    if _PHRASE.fullmatch(value):
+        return [value]
+    return list(dict.fromkeys(_WORD.findall(value)))[:MAX_WORDS_PER_FIELD]
+
+
+def stem_of(filename: str) -> str:
+    """Return the name of a file without its extension."""
+    return re.sub(r"\.\w{1,5}$", "", filename)
+
+
+def _rank(mark: Mark, before: Before, suggested: str) -> tuple[int, ...]:
+    """The content of a file is worth more than its name, and the last thing saved is the goal."""
+    field, text = mark.field, mark.word.text if mark.word else ""
+    return (
+        field.place is Place.FILE and not (text and before.has(text)),
+        bool(text) and text == suggested,
+        not (text and before.is_in_pages(text)),
+        not (text and before.has(text)),
+        field.last_word in _TYPED,
+        field.place is not Place.QUERY,
+        mark.write.began,
+        field.place is not Place.FILE_NAME,
+        not text.isupper(),
+        len(text),
+    )
+
+
+def find_names(writes: Sequence[Exchange], before: Before) -> Iterator[Word]:
+    """Yield the names that these requests have given, which may have to be unique."""
+    for write in writes:
+        fields = fields_of(write)
+        segments = [one for one in fields if one.place is Place.PATH and one.value]
+        for field in fields:
+            is_named = field.place in (Place.BODY, Place.QUERY) and field.last_word in _NAMING
+            is_target = write.method in ("PUT", "MKCOL", "MKCALENDAR") and [field] == segments[-1:]
+            stem = stem_of(field.value)
+            if not stem or is_token(field):
+                continue
+            if field.place is Place.FILE_NAME or (
+                (is_named or is_target) and not before.is_in_pages(stem) and not stem.isdigit()
+            ):
+                yield Word(stem, is_new=len(stem) >= MIN_WORD_LENGTH and not before.has(stem))

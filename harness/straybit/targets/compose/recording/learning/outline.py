@@ -1,0 +1,248 @@
+"""The requests of one candidate for a visit, and where each of their values comes from."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from msgspec.structs import replace
+
+from straybit.quoting.patterns import is_secret_name, looks_random
+from straybit.targets.compose.recording.exchanges import Exchange
+from straybit.targets.compose.recording.learning.credentials import (
+    Passwords,
+    Variables,
+    basic_login,
+    is_token,
+    refuse_signature,
+    unused_name,
+)
+from straybit.targets.compose.recording.learning.expectations import expect_like, expect_page
+from straybit.targets.compose.recording.learning.fields import (
+    CONTEXT_HEADERS,
+    Field,
+    Place,
+    cookies_of,
+    placeholder,
+    rewrite,
+)
+from straybit.targets.compose.recording.learning.sources import Source, Sources
+from straybit.targets.compose.recording.learning.story import Story
+from straybit.targets.compose.recording.learning.takes import cookies_set_by
+from straybit_faults.visit.records import ID, NAME, Request, Section, Take, Visit
+from straybit_faults.visit.templates import literal, placeholders_in
+
+_ORDINARY_ACCEPT = ("*/*", "text/html", "image/")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Style:
+    """One way to read a recording.
+
+    A `thorough` visit fetches its tokens for each write, traces every value that it can,
+    and keeps the requests and headers that are seldom needed.
+    One that `renames` gives a new name to everything that the user has named.
+    """
+
+    is_thorough: bool
+    renames: bool
+
+
+class Outline:
+    """A candidate, whose last request is `read`. Raises RecordingError."""
+
+    def __init__(
+        self,
+        story: Story,
+        read: Exchange,
+        style: Style,
+        *,
+        passwords: Passwords,
+        variables: Variables,
+    ) -> None:
+        self._story = story
+        self._style = style
+        self._passwords = passwords
+        self._variables = variables
+        self._words = story.new_words(renames=style.renames)
+        self._sources = Sources(story, self._words, is_thorough=style.is_thorough)
+        self._requests: dict[Section, dict[Exchange, Request]] = defaultdict(dict)
+        self._takes: dict[tuple[Section, Exchange], dict[str, Take]] = defaultdict(dict)
+
+        for exchange in story.login(is_thorough=style.is_thorough):
+            self._add("login", exchange)
+        for exchange in story.writes_before(read, is_thorough=style.is_thorough):
+            self._add("write", exchange)
+        self._add("read", read)
+        for exchange in story.pages():
+            self._add("pages", exchange)
+
+    @property
+    def exchanges(self) -> set[Exchange]:
+        """The exchanges that it repeats."""
+        return {exchange for requests in self._requests.values() for exchange in requests}
+
+    def visit(self) -> Visit:
+        """Return the visit."""
+        write, read = self._list("write"), self._list("read")
+        templates = (text for request in (*write, *read) for text in request.sent_templates())
+        used = {one.name for text in templates for one in placeholders_in(text)}
+        return Visit(
+            address=f"http://{self._story.mark.write.host}",
+            basic_auth=self._basic_auth(),
+            invent={name: kind for name, kind in self._words.kinds.items() if name in used},
+            login=self._list("login"),
+            write=write,
+            read=read,
+            pages=self._list("pages"),
+        )
+
+    def _list(self, section: Section) -> tuple[Request, ...]:
+        """Return the requests in their order, without those that only repeat another."""
+        requests: list[Request] = []
+        for exchange in sorted(self._requests[section], key=lambda one: one.began):
+            take = self._takes[section, exchange]
+            request = replace(self._requests[section][exchange], take=take)
+            if request not in requests:
+                requests.append(request)
+        return tuple(requests)
+
+    # -- requests ----------------------------------------------------------------------------------
+
+    def _add(self, section: Section, exchange: Exchange) -> None:
+        """Add a request, and all whose replies it needs."""
+        if exchange in self._requests[section]:
+            return
+        translate = partial(self._translate, section, exchange)
+        link = self._sources.find_link(exchange) if section in ("write", "read") else None
+        target = self._take(section, link, "link") if link else ""
+        request = rewrite(exchange, translate, target=target)
+
+        headers = {name: text for name, text in request.headers.items() if self._keeps(name, text)}
+        if self._story.shared_login:
+            headers.pop("authorization", None)
+        if cookies := self._own_cookies(section, exchange):
+            headers["cookie"] = cookies
+        expect = expect_like(exchange, self._words.texts.values())
+        if section == "pages":
+            expect = expect_page(exchange)
+        self._requests[section][exchange] = replace(request, headers=headers, expect=expect)
+
+        for cookie in cookies_of(exchange):
+            if setter := self._story.find_setter(cookie.name, exchange):
+                self._add("login", setter)
+
+    def _keeps(self, name: str, text: str) -> bool:
+        if name == "accept" and not text.startswith(_ORDINARY_ACCEPT):
+            return True
+        return self._style.is_thorough or name not in CONTEXT_HEADERS
+
+    def _own_cookies(self, section: Section, exchange: Exchange) -> str:
+        """Return the header if the client has made a cookie from a token. The jar has the rest."""
+        earlier = (one for one in self._story.exchanges if one.precedes(exchange))
+        of_server = {name for one in earlier for name in cookies_set_by(one)}
+        cookies = list(cookies_of(exchange))
+        if not any(is_token(one) and one.name not in of_server for one in cookies):
+            return ""
+        pairs = ((one.name, self._translate(section, exchange, one)) for one in cookies)
+        return "; ".join(f"{literal(name)}={value}" for name, value in pairs)
+
+    def _basic_auth(self) -> str:
+        user, colon, password = self._story.shared_login.partition(":")
+        if not colon:
+            return ""
+        if not password or (looks_random(user) and len(user) > len(password) + 16):
+            return self._secret(self._story.shared_login, "LOGIN", "USER:PASSWORD of the login")
+        return f"{literal(user)}:{self._secret(password, 'PASSWORD', f'the password of {user}')}"
+
+    def _own_basic_auth(self, login: str, origin: str) -> str:
+        """Only some requests have it, such as one that fetches a token."""
+        if self._story.shared_login:
+            return ""
+        return self._secret(login, "LOGIN", f"USER:PASSWORD of {origin}", "|base64")
+
+    # -- values ------------------------------------------------------------------------------------
+
+    def _translate(self, section: Section, exchange: Exchange, field: Field) -> str:
+        is_of_write = section in ("write", "read")
+        origin = f"`{field.name}` in {exchange.describe()}"
+        if field.data:
+            return placeholder(ID) if is_of_write else ""
+        if field.name == "authorization" and (login := basic_login(exchange)):
+            return self._own_basic_auth(login, origin)
+        if self._passwords.is_password(field):
+            return self._secret(field.value, "PASSWORD", origin)
+
+        patterns = dict(self._find_secrets_in(field, origin))
+        if is_of_write:
+            patterns |= self._words.patterns_for(field)
+        if source := None if patterns else self._sources.find_value(exchange, field):
+            return self._take(section, source, _name_for(field))
+        refuse_signature(exchange, field)
+        if is_token(field) and not patterns and _is_worth_hiding(field):
+            return self._secret(field.value, "TOKEN", origin)
+        return _substitute(field.value, patterns)
+
+    def _find_secrets_in(self, field: Field, origin: str) -> Iterator[tuple[str, str]]:
+        for password in self._passwords.inside(field):
+            yield re.escape(password), self._secret(password, "PASSWORD", origin)
+
+    def _secret(self, value: str, kind: str, origin: str, encoding: str = "") -> str:
+        return f"${{{self._variables.name(value, kind, origin)}{encoding}}}"
+
+    def _take(self, user: Section, source: Source, name: str) -> str:
+        """Return the placeholder for a value that a request of the section `user` needs."""
+        section = self._section_for(user, source)
+        takes = self._takes[section, source.exchange]
+        known = next((known for known, take in takes.items() if take == source.take), None)
+        if known is None:
+            taken = {one for others in self._takes.values() for one in others}
+            known = unused_name(name, {ID, NAME, *self._words.kinds, *taken})
+            takes[known] = source.take
+        self._add(section, source.exchange)
+        return placeholder(known)
+
+    def _section_for(self, user: Section, source: Source) -> Section:
+        """A token belongs to a session, so a read cannot use that of a write. An id is its own."""
+        story, exchange = self._story, source.exchange
+        if user in ("login", "pages") or story.is_of_login(exchange):
+            return "login"
+        if not source.is_token:
+            return "write"
+        if story.is_before_write(exchange) and not self._words.occur_in(exchange):
+            if exchange.may_change_data and source.is_in_header:
+                return "login"
+            if not (exchange.may_change_data or self._style.is_thorough):
+                return "login"
+        return "write" if exchange.may_change_data else user
+
+
+def _is_worth_hiding(field: Field) -> bool:
+    """A field such as `session_name` has no secret."""
+    is_named = is_secret_name(field.name) or field.place in (Place.HEADER, Place.COOKIE)
+    return is_named or looks_random(field.value)
+
+
+def _name_for(field: Field) -> str:
+    if is_token(field):
+        return "csrf" if re.search("[cx]srf", field.name, re.IGNORECASE) else "token"
+    if field.place is Place.PATH:
+        return f"{field.last_word.removesuffix('s')}_id".lstrip("_")
+    words: Sequence[str] = re.findall(r"[A-Za-z]+", field.name)
+    return "_".join(words[-2:]).lower() or "value"
+
+
+def _substitute(value: str, templates: Mapping[str, str]) -> str:
+    """Return a template for a value. `templates` has the one for the matches of each pattern."""
+    if not templates:
+        return literal(value)
+    patterns = sorted(templates, key=len, reverse=True)
+    parts, done = [], 0
+    for found in re.finditer("|".join(f"({pattern})" for pattern in patterns), value):
+        assert found.lastindex is not None
+        parts += [literal(value[done : found.start()]), templates[patterns[found.lastindex - 1]]]
+        done = found.end()
+    return "".join(parts) + literal(value[done:])

@@ -1,0 +1,239 @@
+"""The part that each exchange of a recording plays, once the text of the id is chosen."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from straybit.targets.compose.recording.exchanges import Exchange
+from straybit.targets.compose.recording.learning.credentials import (
+    Passwords,
+    basic_login,
+    is_token,
+    unused_name,
+)
+from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of, placeholder
+from straybit.targets.compose.recording.learning.marks import Before, Mark, Word, find_names
+from straybit.targets.compose.recording.learning.takes import (
+    MIN_UNIQUE_LENGTH,
+    TakeFinder,
+    cookies_set_by,
+    is_id_name,
+)
+from straybit_faults.visit.records import ID, NAME
+
+MAX_PAGES = 3
+MAX_INVENTED = 20
+
+_MADE_UP = re.compile(
+    r"(?<![A-Za-z0-9])(?:(?P<uuid>[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})"
+    r"|(?P<milliseconds>[12]\d{12})|(?P<seconds>[12]\d{9})|(?P<hex>[0-9a-f]{16,64}))"
+    r"(?![A-Za-z0-9])",
+    re.IGNORECASE,
+)
+_NO_PLAIN_PAGE = re.compile(r"log.?(in|out|off)|sign.?(in|out)|new|add|create|edit|delete", re.I)
+
+
+@dataclass(frozen=True)
+class NewWords:
+    """The `words` that each write has anew, by their names. `kinds` says how to invent them."""
+
+    words: Mapping[str, Word]
+    kinds: Mapping[str, str]
+
+    @property
+    def texts(self) -> dict[str, str]:
+        """The recorded text of each."""
+        return {name: word.text for name, word in self.words.items()}
+
+    def patterns_for(self, field: Field) -> dict[str, str]:
+        """Return the pattern of each word that a field has, with its placeholder."""
+        return {
+            word.pattern: placeholder(name)
+            for name, word in self.words.items()
+            if re.search(word.pattern, field.value) and _may_have(field, word)
+        }
+
+    def occur_in(self, exchange: Exchange) -> bool:
+        """Return whether a request has sent any of them."""
+        return any(map(self.patterns_for, fields_of(exchange)))
+
+
+def _may_have(field: Field, word: Word) -> bool:
+    """An ordinary word in a path is a route, unless it is the name of a file."""
+    return word.is_new or field.place is not Place.PATH or field.value != word.text
+
+
+class Story:
+    """The `exchanges` with the server that has got the `mark`."""
+
+    def __init__(self, exchanges: Sequence[Exchange], mark: Mark, passwords: Passwords) -> None:
+        self.exchanges = exchanges
+        self.mark = mark
+        self.before = Before(exchanges, mark.write)
+        logins = [one for one in passwords.logins if one in self.before.exchanges]
+        accepted = [one for one in logins if one.status < 400]
+        self._login = accepted[-1] if accepted else None
+        self._failed_logins = set(logins[: logins.index(self._login)] if self._login else logins)
+
+    # -- the login ---------------------------------------------------------------------------------
+
+    def login(self, *, is_thorough: bool) -> list[Exchange]:
+        """Return the last request with a password before the write, and what may belong to it."""
+        if self._login is None:
+            return []
+        if not is_thorough:
+            return [self._login]
+        earlier = (one for one in self.usable if self.is_before_write(one))
+        return [one for one in earlier if self._may_prepare_session(one)]
+
+    def _may_prepare_session(self, exchange: Exchange) -> bool:
+        if self.is_of_login(exchange):
+            return exchange.may_change_data or exchange is self._login
+        return self._follows_login(exchange)
+
+    def _follows_login(self, exchange: Exchange) -> bool:
+        """Return whether the login has redirected to a request, perhaps in several steps."""
+        earlier = [one for one in self.usable if one.precedes(exchange)]
+        if not earlier or not earlier[-1].reply_header("location").endswith(exchange.target):
+            return False
+        return earlier[-1] is self._login or self._follows_login(earlier[-1])
+
+    def is_of_login(self, exchange: Exchange) -> bool:
+        """Return whether a request is the one with the password, or came before it."""
+        return self._login is not None and exchange.began <= self._login.began
+
+    @cached_property
+    def shared_login(self) -> str:
+        """The `USER:PASSWORD` in the header of the write, or an empty string."""
+        return basic_login(self.mark.write)
+
+    def find_setter(self, cookie: str, user: Exchange) -> Exchange | None:
+        """Return the request that a new session needs to get a cookie, if any."""
+        setters = [
+            one for one in self.usable if one.precedes(user) and cookies_set_by(one).get(cookie)
+        ]
+        if self._login in setters:
+            return self._login
+        return setters[0] if setters and self.is_before_write(setters[0]) else None
+
+    @cached_property
+    def usable(self) -> list[Exchange]:
+        """The exchanges that may be repeated."""
+        return [
+            one
+            for one in self.exchanges
+            if one not in self._failed_logins
+            and (one.status < 400 or (not one.may_change_data and cookies_set_by(one)))
+            and (not one.is_asset or one.is_script)
+        ]
+
+    # -- the write ---------------------------------------------------------------------------------
+
+    def is_before_write(self, exchange: Exchange) -> bool:
+        """Return whether a request came before the first one with the mark."""
+        return exchange.began < self.mark.write.began
+
+    @cached_property
+    def changes(self) -> list[Exchange]:
+        """The requests after the login that may have changed data."""
+        return [one for one in self.usable if one.may_change_data and not self.is_of_login(one)]
+
+    @cached_property
+    def writes(self) -> list[Exchange]:
+        """The first request with the mark, and the later ones that go on with its work."""
+        writes = [self.mark.write]
+        words = self._collect_words(find_names(writes, self.before), writes)
+        for change in self.changes:
+            if change.began > self.mark.write.began and (
+                words.occur_in(change) or any(self._uses(change, one) for one in writes)
+            ):
+                writes.append(change)
+        return writes
+
+    def _uses(self, request: Exchange, write: Exchange) -> bool:
+        finder = TakeFinder(write, {}, may_grow=False)
+        fields = (one for one in fields_of(request) if self.may_be_new_id(one))
+        return any(map(finder.find_value, fields))
+
+    def may_be_new_id(self, field: Field) -> bool:
+        """Return whether the server may have made a value for the write."""
+        value = field.value
+        if field.place is Place.COOKIE or " " in value or not value:
+            return False
+        if len(value) >= MIN_UNIQUE_LENGTH:
+            return not self.before.has(value) and field not in self._sent_before
+        if field.place is Place.PATH:
+            return not self.is_old_address(field.name + value)
+        return is_id_name(field.name) and field not in self._sent_before
+
+    def is_old_address(self, address: str) -> bool:
+        """Return whether an address, or the start of one, was known before the write."""
+        is_of_write = f"{self.mark.write.path}/".startswith(f"{address.rstrip('/')}/")
+        return is_of_write or self.before.is_in_pages(address)
+
+    @cached_property
+    def _sent_before(self) -> set[Field]:
+        requests = (one for one in self.usable if one.began <= self.mark.write.began)
+        return {field for one in requests for field in fields_of(one)}
+
+    def writes_before(self, read: Exchange, *, is_thorough: bool) -> list[Exchange]:
+        """Return the requests that store what a reply shows."""
+        changes = self.changes if is_thorough else self.writes
+        return [one for one in changes if one.precedes(read)]
+
+    def new_words(self, *, renames: bool) -> NewWords:
+        """Return the id, the names, and the values that the client has made up."""
+        earlier = [one for one in self.changes if self.is_before_write(one)]
+        names = [
+            *find_names(self.writes, self.before),
+            *(name for one in earlier for name in find_names([one], Before(self.exchanges, one))),
+        ]
+        return self._collect_words(iter(names if renames else ()), [*self.writes, *earlier])
+
+    def _collect_words(self, names: Iterator[Word], requests: Sequence[Exchange]) -> NewWords:
+        words = {ID: self.mark.word} if self.mark.word else {}
+        kinds: dict[str, str] = {}
+        made_up = [pair for request in requests for pair in self._find_made_up(request)]
+        for word, kind in [*made_up[:MAX_INVENTED], *((name, "word") for name in names)]:
+            if any(re.search(known.pattern, word.text) for known in words.values()):
+                continue
+            if kind == "word" and NAME not in words:
+                words[NAME] = word
+            else:
+                name = unused_name(kind.partition(" ")[0], set(words))
+                words[name], kinds[name] = word, kind
+        return NewWords(words, kinds)
+
+    def _find_made_up(self, request: Exchange) -> Iterator[tuple[Word, str]]:
+        before = Before(self.exchanges, request)
+        for field in fields_of(request):
+            is_secret = field.place is Place.COOKIE or is_token(field)
+            if is_secret or (field.place is Place.HEADER and "id" not in field.name):
+                continue
+            for found in _MADE_UP.finditer(field.value):
+                kind = f"hex {len(found[0])}" if found["hex"] else str(found.lastgroup)
+                if not before.has(found[0]):
+                    yield Word(found[0], is_new=True), kind
+
+    # -- other pages -------------------------------------------------------------------------------
+
+    def pages(self) -> list[Exchange]:
+        """Return the last pages that the user has looked at before changing anything."""
+        first_change = self.changes[0] if self.changes else self.mark.write
+        pages = {
+            one.target: one
+            for one in self.usable
+            if one.precedes(first_change) and not self.is_of_login(one) and _is_plain_page(one)
+        }
+        return list(pages.values())[-MAX_PAGES:]
+
+
+def _is_plain_page(exchange: Exchange) -> bool:
+    """Opening a form may make a draft, and a query may have a token or a time."""
+    is_shown = exchange.headers.get("sec-fetch-dest", "document") == "document"
+    is_success = exchange.method == "GET" and exchange.status == 200
+    has_values = any(is_token(one) for one in fields_of(exchange) if one.place is Place.QUERY)
+    return is_shown and is_success and not (has_values or _NO_PLAIN_PAGE.search(exchange.target))

@@ -1,0 +1,163 @@
+"""Record a visit on one copy of an application, and prove it on another.
+
+The first copy has whatever the user has set up during the recording, such as an account.
+The copies of the tests will lack that, so only a new one can tell whether the visit works.
+"""
+
+from __future__ import annotations
+
+import html
+import os
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from straybit.target import Address
+from straybit.targets.compose.callers.ports import await_servers
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.programs import guess_store
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying.addresses import address_variables
+from straybit.targets.compose.copying.guard.ports import read_ports
+from straybit.targets.compose.copying.preparation import prepared
+from straybit.targets.compose.copying.starters import CopyStarters
+from straybit.targets.compose.copying.visitor_setup import list_forwards
+from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.description.links import Model, owner_of
+from straybit.targets.compose.recording.choice import Attempt, choose
+from straybit.targets.compose.recording.command import run_command
+from straybit.targets.compose.recording.exchanges import Recording, RecordingError
+from straybit.targets.compose.recording.learning.learner import Candidate
+from straybit.targets.compose.recording.proxy import RecordingProxy
+from straybit.targets.compose.session import Say, behind_proxies
+from straybit_faults.gate.protocol import Forward
+from straybit_faults.visit.records import ID
+
+_WELCOME = """<h1>straybit is recording</h1>
+<p>In this window, your application's address leads to a copy: {links}
+<ol><li>Log in.
+<li>Save or upload one thing. If you type a text, use this word in it: <b>{word}</b>
+<li>Open a page that shows it. For an upload, open the file itself.
+<li>Close the browser, or press Enter in the terminal.</ol>"""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Recorder:
+    """Works on copies of an `application`. Methods raise BackendError and TargetError.
+
+    `word` is what the user is asked to save.
+    `names` are the application's host names, besides localhost.
+    """
+
+    application: Application
+    description: Description
+    copies: CopyStarters
+    word: str
+    names: Sequence[str]
+    say: Say
+
+    def record(self, visit: Callable[[RecordingProxy, Sequence[str]], None]) -> Recording:
+        """Return what happens during `visit`, which gets the proxy and the addresses to use."""
+        if not _list_forwards(self.application.model):
+            raise RecordingError(
+                "No service publishes a port, so the application has no address to visit. "
+                "Add `ports` to the service that serves its pages."
+            )
+        with self._start_copy(self.say) as services:
+            addresses = list(self._list_addresses(services))
+            links = (
+                f'<a href="{one}" target="_blank">{one}</a>' for one in map(html.escape, addresses)
+            )
+            proxy = RecordingProxy(
+                _lead_to_copy(services),
+                names=self.names,
+                welcome=_WELCOME.format(links=", ".join(links), word=self.word),
+                notify=lambda refusal: self.say(refusal.describe()),
+            )
+            try:
+                visit(proxy, addresses)
+            finally:
+                proxy.close()
+        return proxy.recording()
+
+    def run(self, command: Sequence[str], proxy: RecordingProxy) -> None:
+        """Run a command as the visit of `record`. Raises RecordingError if it fails."""
+        published = read_ports(self.application).published
+        inner_ports = (place.port for place in published.values())
+        with self.copies.guard(self.application).active():
+            variables = {ID: self.word, **dict(_point_at_localhost(self.application.model))}
+            code = run_command(
+                command,
+                proxy,
+                environment={**os.environ, **variables},
+                original_ports={*published, *inner_ports},
+            )
+        if code:
+            raise RecordingError(
+                f"The command has exited with {code}, so nothing was kept. It can only reach "
+                f"these ports of localhost, with HTTP: {', '.join(map(str, sorted(proxy.ports)))}."
+            )
+
+    def prove(self, candidates: Iterable[Candidate], path: Path) -> Attempt:
+        """Return the result of `choose` on a new copy."""
+        with self._start_copy(lambda _: None) as services:
+            return choose(candidates, _lead_to_copy(services), path=path)
+
+    @contextmanager
+    def _start_copy(self, say: Say) -> Iterator[ComposeServices]:
+        """It is a copy even for a description that works in place."""
+        description = self.description
+        harmless = Description(
+            copy=True,
+            may_pause=description.may_pause,
+            may_call=description.may_call,
+            callers=description.callers,
+        )
+        with behind_proxies(
+            self.application,
+            harmless,
+            lambda _: "",
+            say=say,
+            show_progress=say,
+            is_draft=True,
+            copies=self.copies,
+        ) as session:
+            services = session.services
+            await_servers(services, services.start_timeout_s)
+            with prepared(services, description.commands["prepare"]):
+                yield services
+
+    def _list_addresses(self, services: ComposeServices) -> Iterator[str]:
+        """Yield the first address of each port that is not that of a database."""
+        name = self.names[0] if self.names else "localhost"
+        for (service, _), port in _first_ports(services.application.model).items():
+            store = guess_store(services.details[service]) if service in services.names else None
+            if not (store and store.kind):
+                yield f"http://{name}:{port}/".replace(":80/", "/")
+
+
+def _list_forwards(model: Model) -> list[Forward]:
+    """Return the visitor's ports, without those that the engine chooses anew at each start."""
+    return list_forwards(model, {})
+
+
+def _first_ports(model: Model) -> dict[tuple[str, int], int]:
+    """Return the port of localhost for each service and its own port."""
+    ports: dict[tuple[str, int], int] = {}
+    for forward in _list_forwards(model):
+        ports.setdefault((forward.service, forward.service_port), forward.port)
+    return ports
+
+
+def _point_at_localhost(model: Model) -> Iterator[tuple[str, str]]:
+    """Yield the variables of the copy's addresses, whose usual values would bypass the proxy."""
+    ports = _first_ports(model)
+    for variable, (service, port) in address_variables(model).items():
+        yield variable, f"localhost:{ports.get((owner_of(model, service), port), port)}"
+
+
+def _lead_to_copy(services: ComposeServices) -> dict[int, Address]:
+    forwards = _list_forwards(services.application.model)
+    running = (one for one in forwards if one.service in services.names)
+    return {one.port: services.routes.lasting(one.service, one.service_port) for one in running}

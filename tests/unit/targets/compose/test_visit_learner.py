@@ -1,0 +1,179 @@
+"""What the learner makes of recordings that are written down here."""
+
+import base64
+import json
+
+import pytest
+
+from straybit.targets.compose.description.visit_file import dump_visit
+from straybit.targets.compose.recording.exchanges import (
+    Exchange,
+    Obstacle,
+    Recording,
+    RecordingError,
+    Refusal,
+)
+from straybit.targets.compose.recording.learning.learner import MAX_BODY_BYTES, learn
+from straybit_faults.visit.records import Take
+
+FORM = {"content-type": "application/x-www-form-urlencoded"}
+UUID = "0b0f6a0e-5c1d-4a53-9d3e-6f1f3c8a7b21"
+
+
+def recording(*steps, refusals=()):
+    """Each step has a request line, and the keys that differ from an empty exchange."""
+    exchanges = []
+    for number, (line, keys) in enumerate(steps):
+        method, target = line.split()
+        body, reply = keys.get("body", ""), keys.get("reply", "")
+        exchange = Exchange(
+            method=method,
+            host="localhost:8000",
+            port=8000,
+            target=target,
+            headers={**(FORM if isinstance(body, str) else {}), **keys.get("headers", {})},
+            body=(body if isinstance(body, str) else json.dumps(body)).encode(),
+            status=keys.get("status", 200),
+            reply_headers=list(keys.get("reply_headers", {}).items()),
+            reply=(reply if isinstance(reply, str) else json.dumps(reply)).encode(),
+            began=2 * number,
+            answered=2 * number + 1,
+        )
+        exchanges.append(exchange)
+    return Recording(exchanges, refusals)
+
+
+def first(*steps, **options):
+    return next(learn(recording(*steps), **options))
+
+
+def note(**keys):
+    return [
+        ("POST /notes", {"body": {"text": "milk"}, "reply": {"id": 7}, **keys}),
+        ("GET /notes/7", {"reply": "milk", "headers": keys.get("headers", {})}),
+    ]
+
+
+def test_a_token_comes_from_the_login():
+    """Each session takes its own, and the file has neither it nor the password."""
+    login = {"body": {"user": "ann", "password": "hunter2"}, "reply": {"jwt": "a1.b2.c3.d4"}}
+    visit = first(
+        ("POST /login", login), *note(headers={"authorization": "Bearer a1.b2.c3.d4"})
+    ).visit
+    assert visit.login[0].take == {"token": Take(json="jwt")}
+    assert visit.login[0].json == {"user": "ann", "password": "${VISIT_PASSWORD}"}
+    assert visit.read[0].headers == {"authorization": "Bearer {{token}}"}
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"headers": {"authorization": f"Basic {base64.b64encode(b'ann:sesame 42').decode()}"}},
+        {"headers": {"authorization": "Bearer sesame42"}},
+        {"headers": {"x-api-key": "sesame42"}},
+        {"headers": {"cookie": "session=sesame42"}},
+        {"body": "text=milk&pwd=sesame+42"},
+        {"body": {"text": "milk", "smtp": {"password": "sesame"}}},
+        {"body": {"text": "milk", "query": 'login(password: "sesame")'}},
+    ],
+)
+def test_no_secret_stands_in_the_file(keys):
+    """Wherever it was sent, it becomes a variable in every candidate."""
+    for candidate in learn(recording(*note(**keys)), suggested="milk"):
+        assert "sesame" not in dump_visit(candidate.visit)
+        assert any("sesame" in secret.value for secret in candidate.secrets)
+        assert "sesame" not in repr(candidate)
+
+
+def test_a_password_is_known_by_its_input():
+    """Its name says nothing."""
+    form = {"reply": '<input name="kennwort" type="password">'}
+    visit = first(("GET /", form), ("POST /", {"body": "kennwort=sesame"}), *note()).visit
+    assert visit.login[0].form == {"kennwort": "${VISIT_PASSWORD}"}
+
+
+def test_a_variable_with_the_same_password_is_reused():
+    """One with another value keeps its name."""
+    steps = [("POST /login", {"body": "password=sesame"}), *note()]
+    for variables, expected in [
+        ({"ADMIN_PASSWORD": "sesame"}, "ADMIN_PASSWORD"),
+        ({"VISIT_PASSWORD": "other"}, "VISIT_PASSWORD_2"),
+    ]:
+        assert [one.variable for one in first(*steps, variables=variables).secrets] == [expected]
+
+
+def test_only_the_new_id_in_a_path_is_taken():
+    """The project has the same number by chance."""
+    visit = first(
+        ("POST /projects/1/bills", {"body": {"what": "milk", "payer_id": 1}, "reply": {"id": 1}}),
+        ("GET /projects/1/bills/1", {"reply": "milk"}),
+    ).visit
+    assert visit.read[0].send == "GET /projects/1/bills/{{bill_id}}"
+
+
+def test_a_link_in_a_list_is_found_beside_the_id():
+    """The list has more links after each write."""
+    rows = '<a href="/notes/6">bread</a>\n<a href="/notes/7">milk</a>'
+    visit = first(
+        ("POST /notes", {"body": "text=milk", "status": 303, "reply_headers": {"location": "/"}}),
+        ("GET /", {"reply": rows}),
+        ("GET /notes/7", {"reply": "milk"}),
+    ).visit
+    assert [one.send for one in (*visit.write, *visit.read)] == [
+        "POST /notes",
+        "GET /",
+        "GET {{link}}",
+    ]
+    assert visit.write[1].take["link"].near == "{{ID}}"
+
+
+def test_what_the_client_makes_up_is_invented():
+    """Otherwise each write would replace the one before."""
+    visit = first(
+        (f"PUT /notes/{UUID}", {"body": {"text": "milk", "at": 1790000000123}}),
+        (f"GET /notes/{UUID}", {"reply": "milk"}),
+    ).visit
+    assert visit.invent == {"uuid": "uuid", "milliseconds": "milliseconds"}
+    assert visit.write[0].json == {"text": "{{ID}}", "at": "{{milliseconds|number}}"}
+    assert visit.read[0].send == "GET /notes/{{uuid}}"
+
+
+def test_the_cleanup_of_a_test_is_left_out():
+    """It comes after the last reply that shows the word."""
+    visit = first(*note(), ("DELETE /notes/7", {}), ("GET /notes", {"reply": "[]"})).visit
+    assert [one.send for one in visit.write] == ["POST /notes"]
+
+
+def test_recorded_text_is_no_template():
+    """Braces and dollar signs are sent as they were."""
+    visit = first(*note(body={"text": "milk", "price": "${5} {{each}}"})).visit
+    assert visit.write[0].json["price"] == "$${5} {{{{each}}"
+
+
+@pytest.mark.parametrize(
+    ("steps", "reason"),
+    [
+        ([], "No request has reached the copy"),
+        (
+            [("POST /login", {"body": "user=annie&password=x"}), ("GET /", {"reply": "annie"})],
+            "Nothing was saved",
+        ),
+        (note(status=422), "POST /notes got 422"),
+        (note()[:1], r"No later reply shows any text that was sent \(POST /notes\)"),
+        ([("POST /login/2fa", {"body": "code=123456"}), *note()], "a second factor, in `code`"),
+        (note(headers={"x-signature": "c2lnbmVkIGJ5IGFubg9xYz"}), "is signed, in `x-signature`"),
+        (note(headers={"authorization": "AWS4-HMAC-SHA256 Signature=1"}), "is signed"),
+        (note(body={"text": "milk", "more": "." * MAX_BODY_BYTES}), "with a smaller file"),
+    ],
+)
+def test_a_recording_is_refused_with_its_reason(steps, reason):
+    """The user's name after the login is nothing that was saved."""
+    with pytest.raises(RecordingError, match=reason):
+        first(*steps)
+
+
+def test_a_refused_websocket_is_named_if_nothing_was_saved():
+    """The application may have tried to save through it."""
+    refusals = [Refusal("localhost:8000", Obstacle.WEBSOCKET)]
+    with pytest.raises(RecordingError, match="cannot record a WebSocket"):
+        next(learn(recording(("GET /", {}), refusals=refusals)))
