@@ -103,13 +103,14 @@ def command(
         else:
             recording = recorder.record(partial(_browse, browser or find_browser(), recorder.word))
 
-        variables = application.variables()
+        variables = application.read_variables()
         candidates = learn(recording, suggested=recorder.word, variables=variables)
         first = next(candidates)
         say(f"Recorded {len(recording.exchanges):,} requests. Proving the visit on a new copy.")
-        attempt = recorder.prove(itertools.chain([first], candidates), path.with_suffix(".draft"))
+        draft = path.with_suffix(".draft.yaml")
+        attempt = recorder.prove(itertools.chain([first], candidates), draft)
         if not isinstance(attempt.result, Proof):
-            raise RecordingError(_keep_draft(attempt, path.with_suffix(".draft")))
+            raise RecordingError(_keep_draft(attempt, draft))
         replace_file(path, attempt.text.encode())
         click.echo(f"Wrote {path}")
         _add_to_description(project.description, path.name)
@@ -193,7 +194,9 @@ def _keep_draft(attempt: Attempt, draft: Path) -> str:
         "The proof runs on a new copy, which lacks what you have set up during the recording, "
         "such as an account. Add that to your own application first, or with `prepare`."
     )
-    sentences.append(f"Record it again, or edit {draft}, and check that with `straybit prove`.")
+    sentences.append(
+        f"Record it again. Or edit {draft}, add that to `{VISITS}`, and run `straybit prove`."
+    )
     return " ".join(sentences)
 
 

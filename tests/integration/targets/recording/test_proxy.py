@@ -6,7 +6,8 @@ import sys
 from contextlib import closing
 
 import pytest
-from notebook import running_notebook
+import requests
+from notebook import Handler, running_notebook
 
 from straybit.targets.compose.recording import command
 from straybit.targets.compose.recording import proxy as proxy_module
@@ -148,3 +149,19 @@ def test_the_proxy_takes_the_port_of_an_original_that_has_stopped(copy):
     with closing(RecordingProxy({port: copy.server_address})) as proxy:
         assert run(proxy, IGNORES_PROXIES, "127.0.0.1", port, original_ports=[]) == 0
     assert [one.target for one in proxy.recording().exchanges] == ["/login"]
+
+
+def test_a_side_door_never_leads_on_to_the_original(proxy, original, copy, monkeypatch):
+    """A redirection comes back to the door, and a browser, which follows links, is refused."""
+    reply = Handler.reply
+
+    def redirect_to_original(handler, status, text, headers=None):
+        reply(handler, status, text, headers and {"Location": f"{original.url}/login"})
+
+    monkeypatch.setattr(Handler, "reply", redirect_to_original)
+    door = f"http://{proxy.open_side_door(original.server_port)}"
+    with requests.Session() as client:
+        client.trust_env = False
+        assert client.get(f"{door}/notes").url == f"{door}/login"
+        assert client.get(door, headers={"User-Agent": "Mozilla/5.0"}).status_code == 403
+    assert [path for _, path, _, _ in copy.requests] == ["/notes", "/login"]

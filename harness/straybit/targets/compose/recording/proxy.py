@@ -56,6 +56,9 @@ _PAGE = """<!doctype html><meta charset="utf-8"><title>straybit record</title>
 _BYPASSED = """<h1>Do not go on</h1>
 <p>This browser does not use straybit's proxy for localhost, so it would reach your own
 application, and not the copy. Close it."""
+_NO_BROWSER = """<h1>This address is for scripts</h1>
+<p>A link or a form could lead a browser from here to your own application.
+<code>straybit record</code> opens a browser that stays in the copy."""
 
 
 class RecordingProxy:
@@ -80,6 +83,7 @@ class RecordingProxy:
         self._notify = notify
         self._exchanges: list[Exchange] = []
         self._refusals: list[Refusal] = []
+        self._side_doors: dict[int, str] = {}
         self._recorded_bytes = 0
         self._events = itertools.count()
         self._runners: list[web.ServerRunner] = []
@@ -106,6 +110,17 @@ class RecordingProxy:
         """Serve a socket that is bound to one of the `ports`, and close it in the end."""
         port = listener.getsockname()[1]
         self._call(self._serve(listener, partial(self._handle_as_port, port)))
+
+    def open_side_door(self, port: int) -> str:
+        """Return an address that leads any client to one of the `ports`, without a proxy.
+
+        Such a client could follow the application to its own address, which is the original.
+        So a redirection to that is turned back, and a browser is refused.
+        """
+        listener = reserve_port(HOST, 0)
+        address = self._side_doors[port] = f"{HOST}:{listener.getsockname()[1]}"
+        self._call(self._serve(listener, partial(self._handle_at_side_door, port)))
+        return address
 
     def recording(self) -> Recording:
         """Return what it has seen so far. After `close`, that includes replies that never end."""
@@ -147,7 +162,7 @@ class RecordingProxy:
             return _page(self._welcome, HTTPStatus.OK)
         if url.scheme != "http" or not self._is_original(url.hostname or "", port):
             is_navigation = "text/html" in request.headers.get("Accept", "")
-            is_by_user = is_navigation or "Mozilla" not in request.headers.get("User-Agent", "")
+            is_by_user = is_navigation or not _is_browser(request)
             return self._refuse(Refusal(host, Obstacle.OTHER_ADDRESS), is_noted=is_by_user)
         target = request.raw_path.partition(url.netloc)[2]
         return await self._forward(request, port, host, target or "/")
@@ -157,6 +172,20 @@ class RecordingProxy:
         if not request.raw_path.startswith("/"):
             return self._refuse(Refusal(host, Obstacle.OTHER_ADDRESS))
         return await self._forward(request, port, host, request.raw_path)
+
+    async def _handle_at_side_door(self, port: int, request: web.BaseRequest) -> web.StreamResponse:
+        if _is_browser(request):
+            return _page(_NO_BROWSER, HTTPStatus.FORBIDDEN)
+        return await self._handle_as_port(port, request)
+
+    def _turn_back(self, location: str) -> str:
+        """Return a redirection's target, with a side door in place of the original."""
+        with suppress(ValueError):
+            url = urlsplit(location)
+            port = url.port or _HTTP_PORT
+            if port in self._side_doors and self._is_original(url.hostname or "", port):
+                return url._replace(netloc=self._side_doors[port]).geturl()
+        return location
 
     def _is_original(self, name: str, port: int) -> bool:
         return port in self.ports and (name in self._names or name.endswith(".localhost"))
@@ -202,6 +231,8 @@ class RecordingProxy:
         reply_headers = [(name.lower(), value) for name, value in reply.headers.items()]
         returned = [(name, value) for name, value in reply_headers if name not in _NOT_RETURNED]
         response = web.StreamResponse(status=reply.status, headers=returned)
+        if location := response.headers.get("Location"):
+            response.headers["Location"] = self._turn_back(location)
         content = bytearray()
         try:
             await _pass_on(reply, request, response, content)
@@ -234,6 +265,10 @@ async def _open_client() -> aiohttp.ClientSession:
         skip_auto_headers=("Accept", "Accept-Encoding", "Content-Type", "User-Agent"),
         max_field_size=64 * 1024,
     )
+
+
+def _is_browser(request: web.BaseRequest) -> bool:
+    return request.headers.get("User-Agent", "").startswith("Mozilla")
 
 
 def _headers_for_copy(request: web.BaseRequest) -> dict[str, str]:

@@ -13,25 +13,25 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from straybit.target import Address
 from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.programs import guess_store
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.copying.addresses import address_variables
 from straybit.targets.compose.copying.guard.ports import read_ports
 from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
-from straybit.targets.compose.copying.visitor_setup import list_forwards
 from straybit.targets.compose.description.description import Description
-from straybit.targets.compose.description.links import Model, owner_of
 from straybit.targets.compose.recording.choice import Attempt, choose
 from straybit.targets.compose.recording.command import run_command
 from straybit.targets.compose.recording.exchanges import Recording, RecordingError
 from straybit.targets.compose.recording.learning.learner import Candidate
+from straybit.targets.compose.recording.ports import (
+    first_ports,
+    lead_to_copy,
+    list_pages,
+    point_at_localhost,
+)
 from straybit.targets.compose.recording.proxy import RecordingProxy
 from straybit.targets.compose.session import Say, behind_proxies
-from straybit_faults.gate.protocol import Forward
 from straybit_faults.visit.records import ID
 
 _WELCOME = """<h1>straybit is recording</h1>
@@ -59,18 +59,20 @@ class Recorder:
 
     def record(self, visit: Callable[[RecordingProxy, Sequence[str]], None]) -> Recording:
         """Return what happens during `visit`, which gets the proxy and the addresses to use."""
-        if not _list_forwards(self.application.model):
+        if not first_ports(self.application.model):
             raise RecordingError(
                 "No service publishes a port, so the application has no address to visit. "
                 "Add `ports` to the service that serves its pages."
             )
         with self._start_copy(self.say) as services:
-            addresses = list(self._list_addresses(services))
+            name = self.names[0] if self.names else "localhost"
+            ports = list_pages(services).values()
+            addresses = [f"http://{name}:{port}/".replace(":80/", "/") for port in ports]
             links = (
                 f'<a href="{one}" target="_blank">{one}</a>' for one in map(html.escape, addresses)
             )
             proxy = RecordingProxy(
-                _lead_to_copy(services),
+                lead_to_copy(services),
                 names=self.names,
                 welcome=_WELCOME.format(links=", ".join(links), word=self.word),
                 notify=lambda refusal: self.say(refusal.describe()),
@@ -86,7 +88,7 @@ class Recorder:
         published = read_ports(self.application).published
         inner_ports = (place.port for place in published.values())
         with self.copies.guard(self.application).active():
-            variables = {ID: self.word, **dict(_point_at_localhost(self.application.model))}
+            variables = {ID: self.word, **dict(point_at_localhost(self.application.model))}
             code = run_command(
                 command,
                 proxy,
@@ -102,7 +104,7 @@ class Recorder:
     def prove(self, candidates: Iterable[Candidate], path: Path) -> Attempt:
         """Return the result of `choose` on a new copy."""
         with self._start_copy(lambda _: None) as services:
-            return choose(candidates, _lead_to_copy(services), path=path)
+            return choose(candidates, lead_to_copy(services), path=path)
 
     @contextmanager
     def _start_copy(self, say: Say) -> Iterator[ComposeServices]:
@@ -127,37 +129,3 @@ class Recorder:
             await_servers(services, services.start_timeout_s)
             with prepared(services, description.commands["prepare"]):
                 yield services
-
-    def _list_addresses(self, services: ComposeServices) -> Iterator[str]:
-        """Yield the first address of each port that is not that of a database."""
-        name = self.names[0] if self.names else "localhost"
-        for (service, _), port in _first_ports(services.application.model).items():
-            store = guess_store(services.details[service]) if service in services.names else None
-            if not (store and store.kind):
-                yield f"http://{name}:{port}/".replace(":80/", "/")
-
-
-def _list_forwards(model: Model) -> list[Forward]:
-    """Return the visitor's ports, without those that the engine chooses anew at each start."""
-    return list_forwards(model, {})
-
-
-def _first_ports(model: Model) -> dict[tuple[str, int], int]:
-    """Return the port of localhost for each service and its own port."""
-    ports: dict[tuple[str, int], int] = {}
-    for forward in _list_forwards(model):
-        ports.setdefault((forward.service, forward.service_port), forward.port)
-    return ports
-
-
-def _point_at_localhost(model: Model) -> Iterator[tuple[str, str]]:
-    """Yield the variables of the copy's addresses, whose usual values would bypass the proxy."""
-    ports = _first_ports(model)
-    for variable, (service, port) in address_variables(model).items():
-        yield variable, f"localhost:{ports.get((owner_of(model, service), port), port)}"
-
-
-def _lead_to_copy(services: ComposeServices) -> dict[int, Address]:
-    forwards = _list_forwards(services.application.model)
-    running = (one for one in forwards if one.service in services.names)
-    return {one.port: services.routes.lasting(one.service, one.service_port) for one in running}

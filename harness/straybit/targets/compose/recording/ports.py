@@ -1,0 +1,49 @@
+"""The ports of localhost that a visit can use, and where a copy has them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.target import Address
+from straybit.targets.compose.containers.programs import guess_store
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying.addresses import address_variables
+from straybit.targets.compose.copying.visitor_setup import list_forwards
+from straybit.targets.compose.description.links import Model, owner_of
+
+
+def first_ports(model: Model) -> dict[tuple[str, int], int]:
+    """Return the port of localhost for each service and its own port.
+
+    A port that the engine chooses anew at each start is of no use to a visit.
+    """
+    ports: dict[tuple[str, int], int] = {}
+    for forward in list_forwards(model, {}):
+        ports.setdefault((forward.service, forward.service_port), forward.port)
+    return ports
+
+
+def list_pages(services: ComposeServices) -> dict[tuple[str, int], int]:
+    """Return the `first_ports` of the running services, except for those of databases."""
+
+    def may_serve_pages(service: str) -> bool:
+        store = guess_store(services.details[service])
+        return not (store and store.kind)
+
+    ports = first_ports(services.application.model).items()
+    running = ((place, port) for place, port in ports if place[0] in services.names)
+    return {place: port for place, port in running if may_serve_pages(place[0])}
+
+
+def lead_to_copy(services: ComposeServices) -> dict[int, Address]:
+    """Return the copy's address for each port of localhost."""
+    forwards = list_forwards(services.application.model, {})
+    running = (one for one in forwards if one.service in services.names)
+    return {one.port: services.routes.lasting(one.service, one.service_port) for one in running}
+
+
+def point_at_localhost(model: Model) -> Iterator[tuple[str, str]]:
+    """Yield the variables of the copy's addresses, whose usual values would bypass the proxy."""
+    ports = first_ports(model)
+    for variable, (service, port) in address_variables(model).items():
+        yield variable, f"localhost:{ports.get((owner_of(model, service), port), port)}"
