@@ -115,7 +115,8 @@ def command(
         click.echo(f"Wrote {path}")
         _add_to_description(project.description, path.name)
     _summarize(attempt.candidate, attempt.result, variables)
-    click.echo(f"Run the suite:\n  pytest {shlex.quote(str(project.folder))}")
+    folder_word = f" {shlex.quote(str(folder))}" if folder else ""
+    click.echo(f"Run the tests:\n  straybit test{folder_word}")
 
 
 def _check_arguments(script: Sequence[str], browser: str | None, hosts: Sequence[str]) -> None:
