@@ -221,6 +221,7 @@ COMPOSE_STACK = (
     ("copying",),
     ("launch", "patching"),
     ("session",),
+    ("recording",),
     ("maintenance", "drafting"),
     ("backups",),
     ("target", "cluster"),

@@ -5,6 +5,7 @@ This package is a stack. Each part imports only from the rows below its own:
     target, cluster         the entry points: start a system, and build the fixture `cluster`
     backups                 run the commands of a backup and a restore, in a copy
     maintenance, drafting   upgrades, reboots and changes of members; `straybit init --file`
+    recording               record a visit to a copy, and learn its requests
     session                 put the proxies in for one run, and leave the application as it was
     launch, patching        start the application or a copy; the patch of a fix
     copying                 read the original, and make a copy of it

@@ -19,9 +19,7 @@ from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.callers.watch import PERIOD_S
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
-from straybit.targets.compose.containers.programs import await_first_start, guess_store
-from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.copying.addresses import address_variables, copy_addresses
+from straybit.targets.compose.containers.programs import await_first_start
 from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.reach import require_copy
 from straybit.targets.compose.copying.starters import CopyStarters
@@ -60,6 +58,7 @@ from straybit.targets.compose.drafting.tryout import CommandTryout
 from straybit.targets.compose.evidence.original_reader import read_original
 from straybit.targets.compose.evidence.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
+from straybit.targets.compose.recording.side_doors import showing_addresses
 from straybit.targets.compose.session import (
     ProxiedApplication,
     Say,
@@ -115,10 +114,8 @@ def watch_application(
     ):
         services = session.services
         services.covers_replicas = True
-        if services.copy is not None:
-            _show_addresses(services, say)
         host = ComposeHost(services, session.proxies.server, seed=0)
-        with closing(host.s3_endpoints):
+        with closing(host.s3_endpoints), showing_addresses(services, say):
             try:
                 seen = _Watch(session, host, description, say, is_described=is_described).run()
             finally:
@@ -139,15 +136,6 @@ def _require_agreement(application: Application) -> None:
     is_decided = has_key or application.description_file is not None
     if is_decided and description_as_written(application.model).copy:
         raise TargetError("--in-place contradicts the description. Write `copy: false` in it.")
-
-
-def _show_addresses(services: ComposeServices, say: Say) -> None:
-    places = address_variables(services.application.model)
-    for variable, address in copy_addresses(services).items():
-        name, port = places[variable]
-        store = guess_store(services.details[name])
-        scheme = "" if store and store.kind else "http://"
-        say(f"Until init ends, the copy of {name}:{port} is at {scheme}{address}")
 
 
 def _with_files(seen: SeenApplication, application: Application) -> SeenApplication:
