@@ -20,6 +20,7 @@ __all__ = ["main"]
 COMMANDS = {
     "test": "test a sealed copy of your compose application, and say what it loses",
     "init": "only draft the tests, to adapt them before they run",
+    "record": "use a copy of your application once, and let every test do the same",
     "doctor": "say what this machine can run, and what is missing",
     "check": "find what has no checksum: in a compose file, a system or a command",
     "report": "write the files of any run again, or merge several runs",
@@ -48,7 +49,7 @@ COMMANDS = {
 `straybit --help` reads this table and imports none of them.
 """
 SECTIONS = {
-    "Start here": ("test", "init", "doctor"),
+    "Start here": ("test", "init", "record", "doctor"),
     "Test a cluster, and read the results": ("check", "report", "diff", "replay"),
     "Tools": (),
     "Test an application": ("disrupt", "follow", "links"),

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from collections.abc import Mapping
+from contextlib import closing
 from pathlib import Path
 
 import click
@@ -18,14 +18,13 @@ from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._project import find_project
 from straybit.quoting import gate
-from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.reach import require_copy
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.description import Description
-from straybit.targets.compose.session import behind_proxies, read_description
+from straybit.targets.compose.recording.plain_copy import start_plain_copy
+from straybit.targets.compose.session import read_description
 from straybit.targets.compose.system.visitor_commands import command_pairs
 from straybit.targets.compose.writes.clients import ApplicationClient
 from straybit.targets.compose.writes.proof import ProofError, await_application, prove
@@ -54,9 +53,9 @@ def command(folder: Path | None, again: bool | None) -> None:
     with one_line(ProxyError):
         if not file.is_file():
             raise ValueError(f"There is no {os.path.relpath(file)}. Run `straybit init` first.")
-        with closing(find_engine()) as engine:
+        with closing(find_engine()) as engine, closing(CopyStarters()) as copies:
             application, description = _read(engine, file)
-            with _start_copy(application, description) as services:
+            with start_plain_copy(application, description, copies=copies, say=say) as services:
                 is_proven = _prove_all(_open_clients(services, application, description))
                 while not is_proven and may_repeat and _await_edit():
                     is_proven = _prove_again(services, engine, file)
@@ -76,26 +75,6 @@ def _read(engine: Engine, file: Path) -> tuple[Application, Description]:
             "Run `straybit record` to make a visit."
         )
     return application, description
-
-
-@contextmanager
-def _start_copy(application: Application, description: Description) -> Iterator[ComposeServices]:
-    with (
-        closing(CopyStarters()) as copies,
-        behind_proxies(
-            application,
-            description,
-            lambda _: "",
-            say=say,
-            show_progress=say,
-            is_draft=True,  # no fault follows, so it needs no private disks
-            copies=copies,
-        ) as session,
-    ):
-        services = session.services
-        await_servers(services, services.start_timeout_s)
-        with prepared(services, description.commands["prepare"]):
-            yield services
 
 
 def _open_clients(

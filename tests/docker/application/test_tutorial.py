@@ -109,7 +109,7 @@ def test_the_quickstart_goes_from_red_to_green(example):
 
 
 def test_the_reboot_goes_from_red_to_green_in_ci(example):
-    """It needs a restart policy, and with writes an fsync. The last run has no original."""
+    """It needs a restart policy, and with writes an fsync. The last run has commands, and no original."""
     *_, first_run, _ = blocks_of(QUICKSTART, "sh")
     _, red, _, stays_down, _, _ = blocks_of(QUICKSTART, "text")
     start_and_draft(example)
@@ -119,17 +119,18 @@ def test_the_reboot_goes_from_red_to_green_in_ci(example):
     apply_diff(example.compose_file, *blocks_of(QUICKSTART, "diff"))
     run_steps(example, output)
 
-    with_writes, with_fsync = blocks_of(WRITES, "sh")
-    lost_writes, green = blocks_of(WRITES, "text")
-    with example.description.open("a") as description:
-        description.writelines(blocks_of(WRITES, "yaml"))
+    _, record, with_writes, with_fsync = blocks_of(WRITES, "sh")
+    recorded, lost_writes, green = blocks_of(WRITES, "text")
+    visit, by_hand = blocks_of(WRITES, "yaml")
+    assert_shown(follow(example, record), recorded)
+    assert visit in example.description.with_name("visit.yaml").read_text()
     assert_shown(follow(example, with_writes, exit_code=1), lost_writes)
 
     apply_diff(example.folder / "app.py", *blocks_of(WRITES, "diff"))
-    rebuild, _ = with_fsync.split("pytest")
-    follow(example, rebuild)
+    assert_shown(follow(example, with_fsync), green)
 
     example.run("docker compose down --volumes --timeout=0")  # a runner has no data
+    example.edit("  visits: [visit.yaml]\n", by_hand)
     with example.description.open("a") as description:
         description.write(blocks_of(CI, "yaml")[0])
     assert_shown(follow(example, blocks_of(CI, "sh")[0], test=REBOOT), green)

@@ -15,7 +15,7 @@ from straybit.cli._pytest import run_pytest
 
 FLIP_NO_BITS = {
     *("init", "list", "links", "diff", "compose", "image", "doctor", "sweep", "report"),
-    "snapshot",
+    *("snapshot", "record", "prove"),
     "test",  # it has the options of the plugin
     *("cluster", "restore", "proxy"),  # these leave it to the user to add flips
 }

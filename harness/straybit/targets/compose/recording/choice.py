@@ -24,7 +24,7 @@ _HEAD = """\
 # {{ID}} is the word that each write stores, and the last reply of `read` must show.
 """
 _FLAWS_BY_PROGRESS = (
-    *(Flaw.REQUEST, Flaw.ECHO, Flaw.UNSEEN),
+    *(Flaw.REQUEST, Flaw.ECHO, Flaw.UNSEEN, Flaw.HIDDEN_REFUSAL),
     *(Flaw.PAGED, Flaw.MIXED_UP, Flaw.OVERWRITTEN, Flaw.LOST),
 )
 

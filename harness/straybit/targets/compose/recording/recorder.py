@@ -8,22 +8,21 @@ from __future__ import annotations
 
 import html
 import os
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
-from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying.guard.ports import read_ports
-from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.recording.choice import Attempt, choose
 from straybit.targets.compose.recording.command import run_command
 from straybit.targets.compose.recording.exchanges import Recording, RecordingError
 from straybit.targets.compose.recording.learning.learner import Candidate
+from straybit.targets.compose.recording.plain_copy import start_plain_copy
 from straybit.targets.compose.recording.ports import (
     first_ports,
     lead_to_copy,
@@ -31,7 +30,7 @@ from straybit.targets.compose.recording.ports import (
     point_at_localhost,
 )
 from straybit.targets.compose.recording.proxy import RecordingProxy
-from straybit.targets.compose.session import Say, behind_proxies
+from straybit.targets.compose.session import Say
 from straybit_faults.visit.records import ID
 
 _WELCOME = """<h1>straybit is recording</h1>
@@ -59,6 +58,8 @@ class Recorder:
 
     def record(self, visit: Callable[[RecordingProxy, Sequence[str]], None]) -> Recording:
         """Return what happens during `visit`, which gets the proxy and the addresses to use."""
+        if not self.description.copy:
+            raise RecordingError("A visit needs a copy. Remove `copy: false` from the description.")
         if not first_ports(self.application.model):
             raise RecordingError(
                 "No service publishes a port, so the application has no address to visit. "
@@ -106,26 +107,5 @@ class Recorder:
         with self._start_copy(lambda _: None) as services:
             return choose(candidates, lead_to_copy(services), path=path)
 
-    @contextmanager
-    def _start_copy(self, say: Say) -> Iterator[ComposeServices]:
-        """It is a copy even for a description that works in place."""
-        description = self.description
-        harmless = Description(
-            copy=True,
-            may_pause=description.may_pause,
-            may_call=description.may_call,
-            callers=description.callers,
-        )
-        with behind_proxies(
-            self.application,
-            harmless,
-            lambda _: "",
-            say=say,
-            show_progress=say,
-            is_draft=True,
-            copies=self.copies,
-        ) as session:
-            services = session.services
-            await_servers(services, services.start_timeout_s)
-            with prepared(services, description.commands["prepare"]):
-                yield services
+    def _start_copy(self, say: Say) -> AbstractContextManager[ComposeServices]:
+        return start_plain_copy(self.application, self.description, copies=self.copies, say=say)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from urllib.parse import unquote, urlsplit
 
 from straybit.targets.compose.recording.exchanges import Exchange
+from straybit.targets.compose.recording.learning.fields import placeholder
 from straybit_faults.visit.records import Expect
 from straybit_faults.visit.templates import literal
 
@@ -15,17 +16,21 @@ _FAILURES = ('"error":', '"errors":')
 _HEADINGS = (r"<h1\b[^<>]*>([^<>]{4,80})</h1>", r"<title>([^<>]{4,80})</title>")
 
 
-def expect_like(exchange: Exchange, new_words: Iterable[str]) -> Expect:
-    """Return what a reply must have. `new_words` differ in each write.
+def expect_like(exchange: Exchange, sent: Mapping[str, str], new_words: Iterable[str]) -> Expect:
+    """Return what a reply must have to be like the recorded one.
 
+    `new_words` differ in each write, and `sent` has those of this request by their names.
     The status says little: a refused form may get 200, and a lost session a redirection.
     """
     if exchange.status // 100 == 3 and (location := exchange.reply_header("location")):
         return Expect(status=exchange.status, to=_generalize(urlsplit(location).path, new_words))
     if not exchange.may_change_data and exchange.status // 100 == 2:
         return Expect()
-    if exchange.status != 200 or not exchange.text.lstrip().startswith("{"):
+    if exchange.status != 200:
         return Expect(status=exchange.status)
+    if not exchange.text.lstrip().startswith("{"):
+        shown = [name for name, word in sent.items() if word in exchange.text]
+        return Expect(status=200, shows=tuple(map(placeholder, shown[:1])))
     if success := _SUCCESS.search(exchange.text):
         return Expect(status=200, shows=(success[0],))
     return Expect(status=200, lacks=tuple(one for one in _FAILURES if one not in exchange.text))

@@ -117,7 +117,8 @@ class Outline:
         if exchange in self._requests[section]:
             return
         translate = partial(self._translate, section, exchange)
-        link = self._sources.find_link(exchange) if section in ("write", "read") else None
+        is_of_write = section in ("write", "read")
+        link = self._sources.find_link(exchange) if is_of_write else None
         target = self._take(section, link, "link") if link else ""
         request = rewrite(exchange, translate, target=target)
 
@@ -126,10 +127,13 @@ class Outline:
             headers.pop("authorization", None)
         if cookies := self._own_cookies(section, exchange):
             headers["cookie"] = cookies
-        expect = expect_like(exchange, self._words.texts.values())
+        sent = self._words.sent_by(exchange) if is_of_write else {}
+        expect = expect_like(exchange, sent, self._words.texts.values())
         if section == "pages":
             expect = expect_page(exchange)
-        self._requests[section][exchange] = replace(request, headers=headers, expect=expect)
+        if expect != request.expect:  # the file leaves only the default itself out
+            request = replace(request, expect=expect)
+        self._requests[section][exchange] = replace(request, headers=headers)
 
         for cookie in cookies_of(exchange):
             if setter := self._story.find_setter(cookie.name, exchange):

@@ -56,6 +56,12 @@ class NewWords:
             if re.search(word.pattern, field.value) and _may_have(field, word)
         }
 
+    def sent_by(self, exchange: Exchange) -> dict[str, str]:
+        """Return the recorded text of each that a request has, except for ordinary words."""
+        sent = {one for field in fields_of(exchange) for one in self.patterns_for(field).values()}
+        new = ((name, word) for name, word in self.words.items() if word.is_new)
+        return {name: word.text for name, word in new if placeholder(name) in sent}
+
     def occur_in(self, exchange: Exchange) -> bool:
         """Return whether a request has sent any of them."""
         return any(map(self.patterns_for, fields_of(exchange)))

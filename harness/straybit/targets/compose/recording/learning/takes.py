@@ -138,8 +138,8 @@ class TakeFinder:
             yield Take(json=literal(path))
         for escaping, escape in _ESCAPINGS:
             if escape(target) in self._reply.text:
-                pattern = rf"({self._shape(escape(target))})(?![\w/?-])"
-                yield from self._narrow(escaping, [pattern])
+                pattern = f"({self._shape(escape(target))})"
+                yield from self._narrow(escaping, [pattern, rf"{pattern}(?![\w/?-])"])
 
     def _narrow(self, base: Take, patterns: list[str]) -> Iterator[Take]:
         """Yield the patterns that are not ambiguous, and then ways to choose among matches."""
@@ -166,7 +166,7 @@ class TakeFinder:
             elif part in names:
                 parts[index] = placeholder(names[part])
             else:
-                parts[index] = r"\d+" if part.isdigit() and len(part) < 4 else r"[^\W_]+"
+                parts[index] = r"\d+" if part.isdigit() and len(part) < 4 else r"\w+"
         return "".join(parts)
 
 
