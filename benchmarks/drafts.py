@@ -126,7 +126,7 @@ def time_draft(checkout: Path, folder: Path) -> Run:
 
     suite_began = time.monotonic()
     passed, failures_s = 0, []
-    command = [programs / "pytest", "chaos-tests", "--tb=no", "-rN"]
+    command = [programs / "pytest", "chaos-tests", "--tb=no", "-rN", "--straybit-no-fix"]
     with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as pytest:
         assert pytest.stdout is not None
         for line in pytest.stdout:

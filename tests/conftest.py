@@ -39,10 +39,12 @@ settings.load_profile(os.environ.get("STRAYBIT_PROPERTIES", "straybit"))
 # and each full collection would look at all of it.
 gc.set_threshold(20_000, 10, 10)
 
-LEAN = "-p no:hypothesispytest -p no:valkey -p no:anyio -o straybit_slow_motion=1"
+NO_FIX = "-o straybit_no_fix=true"
+LEAN = f"-p no:hypothesispytest -p no:valkey -p no:anyio -o straybit_slow_motion=1 {NO_FIX}"
 """Options for the pytest runs that tests start.
 
 Importing these plugins would take most of their time, and slow motion would change their output.
+Only the tests with the fixture `tries_fixes` pay for a tried fix.
 """
 
 _BUSY = re.compile(
@@ -164,6 +166,12 @@ def _lean_pytest_runs():
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTEST_ADDOPTS", LEAN)
         yield
+
+
+@pytest.fixture
+def tries_fixes(monkeypatch):
+    """Let the pytest runs that a test starts try their fix, as a user's do."""
+    monkeypatch.setenv("PYTEST_ADDOPTS", LEAN.replace(NO_FIX, ""))
 
 
 @pytest.fixture(autouse=True)

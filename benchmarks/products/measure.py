@@ -62,7 +62,7 @@ def measure(product: Product, suites: Collection[str]) -> None:
     for suite in suites:
         if suite == "writes":
             add_commands(product)
-        command = ("pytest", "chaos-tests", f"--straybit-report={run / suite}")
+        command = ("pytest", "chaos-tests", "--straybit-no-fix", f"--straybit-report={run / suite}")
         took_s = record(product, run / f"{suite}.txt", *command, exit_codes=[0, 1])
         (run / suite / "seconds").write_text(f"{took_s:.1f}")
 

@@ -39,7 +39,8 @@ def accept(product: Product, names: Collection[str]) -> None:
 
 def run_test(product: Product, name: str, report: Path) -> None:
     shutil.rmtree(report, ignore_errors=True)
-    command = ("pytest", "chaos-tests", "-n0", "-k", name, f"--straybit-report={report}")
+    options = ("-n0", "-k", name, "--straybit-no-fix", f"--straybit-report={report}")
+    command = ("pytest", "chaos-tests", *options)
     record(product, report.with_suffix(".txt"), *command, exit_codes=[0, 1])
 
 

@@ -64,6 +64,11 @@ class TrialFailed(_TrialError, AssertionError):
         paragraphs = [str(self).removesuffix(self.appendix).rstrip(), self.advice, self.appendix]
         self.args = ("\n\n".join(filter(None, paragraphs)),)
 
+    def reword_advice(self, *advice: Advice | Defect) -> None:
+        """Replace the paragraph of advice in the message, and keep the `advice_parts`."""
+        old, self.advice = self.advice, "\n".join(describe_advice(advice))
+        self.args = (str(self).replace(old, self.advice),)
+
 
 class LateHarmError(TrialFailed):
     """The system had recovered from its last fault, and is broken again."""

@@ -27,7 +27,7 @@ def print_suite(result: RunResult, screen: Screen) -> None:
             console.print(Text("No verdict:", "yellow"))
         for line in dict.fromkeys(errors):
             screen.say(f"  {line}")
-    answer = find_answer(result.tests, merge_gaps(result), is_complete=True)
+    answer = find_answer(result.tests, merge_gaps(result), fix=result.fix, is_complete=True)
     for text, is_heading in render_answer(answer, width=width):
         console.print(Text(text, "bold" if is_heading else ""), soft_wrap=True)
     console.print()

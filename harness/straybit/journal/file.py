@@ -24,7 +24,7 @@ from typing import Any
 import google_crc32c
 import msgspec
 
-from straybit.disk import naming_errors
+from straybit.disk import naming_errors, replace_file
 from straybit.journal.records import (
     EVENTS,
     READERS,
@@ -81,6 +81,8 @@ class Journal(AbstractContextManager["Journal"]):
         self._crc = 0
         self._path = path
         self._size = 0
+        self._last_start = 0, 0
+        """The size of the file and the checksum before its last line."""
         self._write_error: OSError | None = None
         with naming_errors(path):
             self._file = path.open("xb", buffering=0)
@@ -95,16 +97,25 @@ class Journal(AbstractContextManager["Journal"]):
         Raises OSError, and ValueError if the journal is closed
         or the record is unreadable (a wrong type, a NaN).
         """
-        name = _EVENT_NAMES[type(record)]
-        members = _encode(_mask(record))[1:-1]
+        event = _encode_event(record)
         with self._lock:
-            time_s = max(self.now(), 0.0)
-            head = b'{"seq":%d,"t":%.6f,"event":"%s"' % (self._seq, time_s, name.encode())
-            body = head + (b"," + members if members else b"") + b"}"
-            crc = google_crc32c.extend(self._crc, body)
-            self._append(body[:-1] + b',"crc":"%08x"}\n' % crc)
+            line, crc = _format_line(event, seq=self._seq, time_s=self.now(), crc=self._crc)
+            self._append(line)
+            self._last_start = self._size - len(line), self._crc
             self._seq += 1
             self._crc = crc
+
+    def amend(self, record: JournalRecord) -> None:
+        """Insert a record before the `RunEnded` of a closed journal. Raises OSError.
+
+        The file is replaced as a whole, so it is complete at every moment.
+        """
+        size, crc = self._last_start
+        content = self._path.read_bytes()[:size]
+        for seq, one in enumerate([record, RunEnded()], self._seq - 1):
+            line, crc = _format_line(_encode_event(one), seq=seq, time_s=self.now(), crc=crc)
+            content += line
+        replace_file(self._path, content)
 
     def _append(self, line: bytes) -> None:
         """Write a line whole or not at all.
@@ -151,6 +162,20 @@ class Journal(AbstractContextManager["Journal"]):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def _encode_event(record: JournalRecord) -> bytes:
+    """Return the members of a record's line from `event` on, with secrets masked."""
+    event = b'"event":"%s"' % _EVENT_NAMES[type(record)].encode()
+    members = _encode(_mask(record))[1:-1]
+    return b",".join(filter(None, [event, members]))
+
+
+def _format_line(event: bytes, *, seq: int, time_s: float, crc: int) -> tuple[bytes, int]:
+    """Return a line and its checksum, which continues `crc`."""
+    body = b'{"seq":%d,"t":%.6f,%s}' % (seq, max(time_s, 0.0), event)
+    crc = google_crc32c.extend(crc, body)
+    return body[:-1] + b',"crc":"%08x"}\n' % crc, crc
 
 
 def _mask(record: JournalRecord) -> JournalRecord:

@@ -16,6 +16,7 @@ from straybit.causes.changes import Change, KeepingStep
 from straybit.causes.kinds import CauseKind
 from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
+from straybit.journal.fixes import TriedFix
 from straybit.journal.service_lines import ServiceLine
 from straybit.journal.storms import StormRecord
 from straybit.journal.unsaved import UnsavedData
@@ -519,6 +520,12 @@ class SuiteTest(JournalRecord, frozen=True, kw_only=True):
         return next(messages, "").partition("\n")[0]
 
 
+class FixTried(JournalRecord, frozen=True, kw_only=True):
+    """The fix that a pytest run has tried after its tests."""
+
+    fix: TriedFix
+
+
 class RunEnded(JournalRecord, frozen=True, kw_only=True):
     """The last line of every complete journal."""
 
@@ -541,6 +548,7 @@ EVENTS: dict[str, type[JournalRecord]] = {
     "suite": Suite,
     "test-started": SuiteTestStarted,
     "test": SuiteTest,
+    "fix": FixTried,
     "error": Error,
     "interrupted": Interrupted,
     "run-ended": RunEnded,

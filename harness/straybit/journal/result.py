@@ -9,6 +9,7 @@ from typing import TypeVar
 import msgspec
 
 from straybit.journal import suite
+from straybit.journal.fixes import TriedFix
 from straybit.journal.records import (
     SCHEMA,
     Alarm,
@@ -126,6 +127,7 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
     incomplete: str = ""
     jobs: tuple[MergedJob, ...] = ()
     application: str = ""
+    fix: TriedFix | None = None
 
     @property
     def faults(self) -> tuple[Trial, ...]:
@@ -218,6 +220,7 @@ def _fold_suite(events: Sequence[JournalRecord], started: RunStarted, damage: st
         tests=tests,
         counts=suite.count_results(tests),
         incomplete=incomplete,
+        fix=suite.find_tried_fix(events),
     )
     return _with_head(result, started)
 

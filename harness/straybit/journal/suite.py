@@ -6,11 +6,15 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 import msgspec
+from msgspec.structs import replace
 
 from straybit.journal.file import NO_END
+from straybit.journal.fixes import TriedFix
 from straybit.journal.records import (
     Detail,
     Expectation,
+    Finding,
+    FixTried,
     Interrupted,
     JournalRecord,
     RunStarted,
@@ -53,12 +57,37 @@ def list_tests(events: Sequence[JournalRecord]) -> tuple[SuiteTest, ...]:
                         id=id_, number=index, status=NOT_RUN, repeat_of=repeats.get(id_, "")
                     )
             case SuiteTestStarted(number=number):
-                numbered[number] = msgspec.structs.replace(numbered[number], status=INTERRUPTED)
+                numbered[number] = replace(numbered[number], status=INTERRUPTED)
             case SuiteTest(number=int(number)):
                 numbered[number] = event
             case SuiteTest():
                 others.append(event)
-    return (*others, *numbered.values())
+    tests = (*others, *numbered.values())
+    fix = find_tried_fix(events)
+    return tuple(map(_withdraw_changes, tests)) if fix and fix.move.is_harmful else tests
+
+
+def find_tried_fix(events: Sequence[JournalRecord]) -> TriedFix | None:
+    """Return the fix that a run has tried, if any."""
+    return next((event.fix for event in events if isinstance(event, FixTried)), None)
+
+
+def _withdraw_changes(test: SuiteTest) -> SuiteTest:
+    """Return a test without its remedies for the compose files, and without any steps."""
+    results = (
+        replace(result, finding=result.finding and _without_changes(result.finding))
+        for result in test.results
+    )
+    return replace(test, results=tuple(results), unsaved=None)
+
+
+def _without_changes(finding: Finding) -> Finding:
+    causes = (
+        replace(cause, remedy="", changes=(), steps=()) if cause.changes else cause
+        for cause in finding.explanations
+    )
+    defects = map(_without_changes, finding.defects)
+    return replace(finding, explanations=tuple(causes), defects=tuple(defects))
 
 
 def count_results(tests: Sequence[SuiteTest]) -> dict[str, int]:
@@ -111,5 +140,5 @@ def title_trials(
         ]
         for index in test.trials:
             title = ", ".join(filter(None, (trials[index].title, *conditions)))
-            titled[index] = msgspec.structs.replace(trials[index], title=title)
+            titled[index] = replace(trials[index], title=title)
     return tuple(titled)

@@ -27,6 +27,7 @@ from straybit.pytest_plugin import (
     workers,
 )
 from straybit.pytest_plugin.cluster_fixture import cluster, straybit_systems
+from straybit.pytest_plugin.fix.failures import Failures
 from straybit.pytest_plugin.fixtures import (
     straybit_backend,
     straybit_budgets,
@@ -130,6 +131,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(other_suites, "straybit-other-suites")
     config.pluginmanager.register(guarding, "straybit-guarding")
     config.pluginmanager.register(masking, "straybit-masking")
+    config.pluginmanager.register(Failures(config), "straybit-fix")
     config.pluginmanager.register(Progress(config), "straybit-progress")
     register_worker(config)
     from_controller = getattr(config, "workerinput", {})

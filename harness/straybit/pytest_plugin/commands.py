@@ -49,16 +49,21 @@ def repeat_command(
     if not settings and not is_target_explicit(config):
         del values["target"]  # the test never got it, and its own suite may name another
     options = [f"--straybit-{name}={value}" for name, value in values.items() if value]
+    test = locate_test(config, nodeid, path)
+    return shlex.join(["pytest", test, *list_kept_arguments(config), *options])
 
+
+def locate_test(config: pytest.Config, nodeid: str, path: Path | None = None) -> str:
+    """Return the argument of pytest that selects a test in the file `path`."""
     # A node id begins at the folder of the configuration file, not where pytest was started.
     file, separator, name = nodeid.partition("::")
     file = os.path.relpath(path or config.rootpath / file, config.invocation_params.dir)
     if name.rfind("@") > name.rfind("]"):  # xdist has appended the test's group
         name = name.rpartition("@")[0]
-    return shlex.join(["pytest", f"{file}{separator}{name}", *_kept_arguments(config), *options])
+    return f"{file}{separator}{name}"
 
 
-def _kept_arguments(config: pytest.Config) -> Iterator[str]:
+def list_kept_arguments(config: pytest.Config) -> Iterator[str]:
     """Yield the arguments of this run without which the test might not run in the same way."""
     takes_value = dict.fromkeys(_KEPT_OPTIONS, True) | {"--straybit-forbid-skip": False}
     takes_value |= _project_options(config)

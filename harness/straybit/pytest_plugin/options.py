@@ -22,6 +22,10 @@ FLAGS = (
         ),
     ),
     ("keep-copy", "Keep the copy of the application on which a test has failed, for a look."),
+    (
+        "no-fix",
+        "After a failure, neither write a patch for the compose files nor try it on a copy.",
+    ),
 )
 """Name and help of each option without a value."""
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Generator, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 import pytest
@@ -91,6 +91,10 @@ class Progress(logging.Handler):
                 yield
             finally:
                 self._screen = None
+
+    def showing_waits(self) -> AbstractContextManager[None]:
+        """Show what straybit waits for during a block outside all tests."""
+        return nullcontext() if self._is_quiet else self._showing("straybit", pytest.Stash())
 
     def pytest_sessionstart(self) -> None:
         """Keep a failure's captured log from repeating the announcements."""

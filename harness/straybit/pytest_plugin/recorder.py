@@ -17,10 +17,12 @@ import pytest
 from straybit.apps.scan.pytest.options import SEED, is_on, report_folder, setting
 from straybit.backends.threads import DeferredSignals
 from straybit.disk import DiskFull, replace_file
+from straybit.journal.fixes import TriedFix
 from straybit.journal.head import describe_run
 from straybit.journal.records import PytestResult, RunStarted, Suite
 from straybit.journal.suite import ERROR, FAILED, RERUN, SKIPPED
 from straybit.pytest_plugin.commands import repeat_command
+from straybit.pytest_plugin.fix.failures import EVIDENCE
 from straybit.pytest_plugin.progress import PROGRESS
 from straybit.pytest_plugin.reports import (
     FAILURE,
@@ -63,6 +65,7 @@ class SuiteRecorder:
         self._repeated: dict[str, list[_Report]] = defaultdict(list)
         """The reports of the attempts that pytest-rerunfailures will repeat, by test."""
         self._has_failure = False
+        self._was_stopped = False
         self._commands: list[str] = []
         self._summary = RunSummary(config.getoption("verbose", 0))
         self._unread = 0
@@ -175,7 +178,9 @@ class SuiteRecorder:
                 self._repeated[nodeid] += reports
             for reports in self._repeated.values():
                 self._record(reports, is_finished=False)
-            self._write_report(self._why_stopped(interrupt) or self._forbid_untested())
+            why_stopped = self._why_stopped(interrupt)
+            self._was_stopped = bool(why_stopped)
+            self._write_report(why_stopped or self._forbid_untested())
             self._require_some_test()
             delete_spools(report_folder(self._config))
             try:
@@ -231,7 +236,7 @@ class SuiteRecorder:
             replace_file(path, text.encode(errors="surrogateescape"))
 
     def print_summary(self, terminal: pytest.TerminalReporter) -> None:
-        """Print a sentence for each test, the table, the short answer, and the report's path."""
+        """Print the verdicts, try any fix, and print the short answer and the report's path."""
         if self._unread:
             terminal.write_line(
                 f"straybit: flips that were acknowledged but may not have been read: {self._unread}"
@@ -243,14 +248,38 @@ class SuiteRecorder:
             terminal.section("straybit")
         for line in lines:
             terminal.write_line(line)
+        fix = self._try_fix(terminal)
         is_complete = self._config.getoption("verbose", 0) > 1
-        answer = find_answer(tests, list(self._journal.not_tested), is_complete=is_complete)
+        gaps = list(self._journal.not_tested)
+        answer = find_answer(self._journal.tests, gaps, fix=fix, is_complete=is_complete)
         for text, is_heading in render_answer(answer, width=width):
             terminal.write_line(text, bold=is_heading)
         if self._kept_logs:
             terminal.write_line(f"straybit: logs: {os.path.commonpath(self._kept_logs)}")
         for line in self._last_lines:
             terminal.write_line(f"straybit: {line}")
+
+    def _try_fix(self, terminal: pytest.TerminalReporter) -> TriedFix | None:
+        """Try the fix of a run that was not stopped, if it has one, and add that to the report."""
+        if self._was_stopped or not self._config.stash[EVIDENCE]:
+            return None
+        from straybit.pytest_plugin.fix.proposal import Proposal  # noqa: PLC0415 - only after a failure on a copy
+
+        proposal = Proposal(self._config, self._journal.tests)
+        if not proposal.fix.changes:
+            return None
+        terminal.write_line("")
+        terminal.write_line(
+            "straybit: Trying a fix on a new copy. Ctrl-C or --straybit-no-fix skips that."
+        )
+        with self._config.stash[PROGRESS].showing_waits():
+            fix = proposal.try_out()
+        try:
+            with DeferredSignals():
+                self._journal.add_fix(fix)
+        except OSError as error:
+            self._last_lines.insert(0, f"the report lacks the fix: {error}")
+        return fix
 
     def close(self) -> None:
         """Stop handling SIGTERM. If that signal has arrived, it ends the process now."""

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from straybit.apps.scan.pytest.options import setting
 from straybit.backends import BackendError
@@ -36,6 +36,7 @@ from straybit.chaos.trial.starvation import StarvationWatch
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import attempts_of
 from straybit.pytest_plugin.fault_names import uses_fault
+from straybit.pytest_plugin.fix import failures
 from straybit.pytest_plugin.guarding import guard_test
 from straybit.pytest_plugin.reports import ClusterTest
 from straybit.pytest_plugin.with_writes import MARKER
@@ -44,8 +45,12 @@ from straybit.targets.announce import announce
 from straybit.targets.pool import Pool
 
 if TYPE_CHECKING:
+    from straybit.targets.compose.containers.next_up import PatchedFiles
+    from straybit.targets.compose.system.system import ComposeSystem
     from straybit.targets.compose.target import Compose
 
+PATCH: pytest.StashKey[PatchedFiles] = pytest.StashKey()
+"""The fix that a second run tries."""
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 _MISTAKES: WeakKeyDictionary[Pool, dict[str, str]] = WeakKeyDictionary()
 """Why a named target could not be used in a run."""
@@ -106,7 +111,7 @@ def get_system(
     from straybit.targets.compose.copying.starters import CopyStarters  # noqa: PLC0415 - as below
     from straybit.targets.compose.system.host import ComposeHost  # noqa: PLC0415 - as below
     from straybit.targets.compose.system.system import ComposeSystem  # noqa: PLC0415 - as below
-    from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow, and the reference cluster does not need it
+    from straybit.targets.compose.target import Compose, PatchedCompose  # noqa: PLC0415 - slow, and the reference cluster does not need it
     from straybit.targets.start import ReusableSystem, start_reusable  # noqa: PLC0415 - as above
 
     resolved = Compose(target) if isinstance(target, str | Path) else target
@@ -116,6 +121,8 @@ def get_system(
             update_to=setting(item.config, "update-to") or resolved.update_to,
             update_from=setting(item.config, "update-from") or resolved.update_from,
         )
+        if patch := item.config.stash.get(PATCH, None):
+            resolved = PatchedCompose(**asdict(resolved), patch=patch)
     # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
     key = resolved if isinstance(resolved, Compose) else id(resolved)
     mistakes = _MISTAKES.setdefault(systems, {})
@@ -153,8 +160,17 @@ def get_system(
             host.has_company = attempts.has_company
         if isinstance(reusable.system, ComposeSystem) and reusable.system.guard:
             guard_test(item, reusable.system.guard)
+            _note_fixable(item, reusable.system)
         return reusable.system
     pytest.fail(reason, pytrace=False)
+
+
+def _note_fixable(item: pytest.Item, system: ComposeSystem) -> None:
+    """A fix is for the user's files as they are, and not for an update that a run has chosen."""
+    copy = system.backend.services.copy
+    is_as_written = copy and not (copy.update.images or copy.update.revision)
+    if is_as_written and not system.is_only_for_disaster and failures.may_try_fix(item.config):
+        item.stash[failures.SYSTEM] = system
 
 
 _LATE_HARM: WeakKeyDictionary[Pool, LateHarmWatch] = WeakKeyDictionary()

@@ -328,10 +328,20 @@ def ask_docker(
     Raises EngineError.
     """
     what = what or f"docker {' '.join(arguments[:2])} failed"
-    variables = client_environment(env)
-    if "compose" in arguments[:1] and (platform := os.environ.get(_PLATFORM)):
-        variables[_PLATFORM] = platform
+    variables = _compose_environment(env) if "compose" in arguments[:1] else client_environment(env)
     return _run_client(["docker", *arguments], variables, budget_s, what, stdin)
+
+
+def run_docker_script(script: str, *, env: Mapping[str, str], budget_s: float, what: str) -> None:
+    """Run a script of `sh` whose docker clients use the same engine. Raises EngineError."""
+    _run_client(["sh", "-c", script], _compose_environment(env), budget_s, what)
+
+
+def _compose_environment(extra: Mapping[str, str]) -> OwnEnvironment:
+    variables = client_environment(extra)
+    if platform := os.environ.get(_PLATFORM):
+        variables[_PLATFORM] = platform
+    return variables
 
 
 def client_environment(extra: Mapping[str, str] = {}) -> OwnEnvironment:

@@ -31,7 +31,7 @@ def render_answer(answer: Answer, *, width: int | None) -> Iterator[AnswerLine]:
         )
         yield from map(AnswerLine, wrapper.wrap(line))
 
-    if answer.problems or answer.steps or answer.sections:
+    if answer.problems or answer.instructions or answer.sections:
         yield AnswerLine("")
     if answer.problems:
         yield AnswerLine(f"{answer.title}:", is_heading=True)
@@ -41,7 +41,7 @@ def render_answer(answer: Answer, *, width: int | None) -> Iterator[AnswerLine]:
             yield from wrap(detail, " " * len(f"  {number}. "))
     if answer.omitted:
         yield AnswerLine(f"  {answer.omitted}")
-    for section in filter(None, [answer.steps, *answer.sections]):
+    for section in (*answer.instructions, *answer.sections):
         yield AnswerLine(f"{section.title}:", is_heading=True)
         for line in section.lines:
             yield from wrap(line, "  ")

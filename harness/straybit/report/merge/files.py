@@ -117,6 +117,8 @@ def _renumber(
         match event:
             case records.Trial() | records.Alarm() | records.Recovery():
                 evidence.append(event)
+            case records.FixTried(fix=fix) if fix.move.is_harmful:
+                yield event  # it withdraws remedies. An offer has its files only in its own job
             case records.SuiteTestStarted(number=number):
                 yield records.SuiteTestStarted(number=numbers[number])
             case records.SuiteTest() if not _is_module(event):

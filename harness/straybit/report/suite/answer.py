@@ -5,17 +5,19 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import zip_longest
+from itertools import groupby, zip_longest
 from typing import NamedTuple
 
 from straybit.causes.ranking import Rank, rank_causes, rank_finding
 from straybit.journal.attempts import AttemptSummary
 from straybit.journal.data_checks import DataCheck
+from straybit.journal.fixes import TriedFix
 from straybit.journal.records import Explanation, Finding, SuiteTest
 from straybit.journal.suite import ERROR, FAILED, PASSED, XFAILED
 from straybit.quoting.phrases import join_phrases
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.storm.summary import checks_of
+from straybit.report.suite import tried_fix
 from straybit.report.suite.amounts import DataAmounts
 from straybit.report.suite.cells import INTACT
 from straybit.report.suite.saving_steps import TITLE, describe_steps, merge_unsaved
@@ -59,6 +61,12 @@ class Section:
     title: str
     lines: Sequence[str]
 
+    @property
+    def paragraphs(self) -> list[tuple[bool, list[str]]]:
+        """Each run of lines, after whether they are indented code."""
+        runs = groupby(self.lines, key=lambda line: line.startswith(" "))
+        return [(is_code, list(lines)) for is_code, lines in runs]
+
 
 @dataclass(frozen=True)
 class Answer:
@@ -68,7 +76,14 @@ class Answer:
     omitted: str
     sections: Sequence[Section]
     steps: Section | None = None
-    """How to apply any change without a loss. It must never be shortened."""
+    """How to apply any change without a loss."""
+    fix: Section | None = None
+    """What has come of trying the fix, and how to apply it."""
+
+    @property
+    def instructions(self) -> list[Section]:
+        """The sections with commands, which must never be shortened."""
+        return list(filter(None, [self.fix, self.steps]))
 
     @property
     def title(self) -> str:
@@ -77,7 +92,11 @@ class Answer:
 
 
 def find_answer(
-    tests: Sequence[SuiteTest], gaps: Sequence[str], *, is_complete: bool = False
+    tests: Sequence[SuiteTest],
+    gaps: Sequence[str],
+    *,
+    fix: TriedFix | None = None,
+    is_complete: bool = False,
 ) -> Answer:
     """Unless it `is_complete`, it is kept short. A run on straybit's own model has only gaps."""
     if not is_about_users_system(tests):
@@ -101,11 +120,14 @@ def find_answer(
     ]
     omitted = f"The report has {more} more." if more else ""
     steps = describe_steps(merge_unsaved(test.unsaved for test in tests if test.unsaved))
+    if fix and fix.is_offered and not fix.is_partial:
+        steps = []
     return Answer(
         shown,
         omitted,
         [section for section in sections if section.lines],
         Section(TITLE, steps) if steps else None,
+        Section(tried_fix.TITLE, list(tried_fix.describe_fix(fix))) if fix else None,
     )
 
 
@@ -118,7 +140,8 @@ def _name_of(test: SuiteTest) -> str:
     return (test.repeat_of or test.id).rpartition("::")[2]
 
 
-def _finding_of(test: SuiteTest) -> Finding:
+def finding_of(test: SuiteTest) -> Finding:
+    """Return the failure of a test that has failed."""
     findings = (result.finding for result in test.results if result.status == FAILED)
     return next(filter(None, findings), Finding(sentence=test.reason))
 
@@ -134,7 +157,7 @@ class _Failure(NamedTuple):
 def _list_failures(failed: Sequence[SuiteTest]) -> Iterator[_Failure]:
     """A defect has a place of its own, since it has nothing to do with the test's faults."""
     for test in failed:
-        finding = _finding_of(test)
+        finding = finding_of(test)
         faults = test.summary.faults if test.summary else ()
         yield _Failure(rank_finding(finding, faults), _name_of(test), finding)
         for defect in finding.defects:

@@ -133,7 +133,9 @@ class SuiteView:
     def answer(self) -> Answer | None:
         """The short answer, if the run has tested a user's system."""
         tests = self.result.tests
-        return find_answer(tests, self.not_tested) if is_about_users_system(tests) else None
+        if not is_about_users_system(tests):
+            return None
+        return find_answer(tests, self.not_tested, fix=self.result.fix)
 
     @property
     def notes(self) -> list[str]:

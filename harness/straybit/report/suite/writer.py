@@ -14,6 +14,7 @@ from straybit.chaos.history.file import HISTORIES, append_histories
 from straybit.disk import naming_errors
 from straybit.journal import records
 from straybit.journal.file import JOURNAL, Journal
+from straybit.journal.fixes import TriedFix
 from straybit.journal.suite import ERROR, FAILED, INTERRUPTED, RERUN, list_tests, status_rank
 from straybit.report.suite.cells import summarize_attempt
 from straybit.report.suite.gaps import list_gaps
@@ -157,6 +158,14 @@ class SuiteJournal:
                 raise OSError(f"{self._folder / JOURNAL} was deleted or replaced during the run")
         write_reports(self._folder)
         return self._folder / "report.html"
+
+    def add_fix(self, fix: TriedFix) -> None:
+        """Add the tried fix after `finish`, and write the reports again. Raises OSError."""
+        record = records.FixTried(fix=fix)
+        self._events.append(record)
+        if self._error is None:
+            self._journal.amend(record)
+            write_reports(self._folder)
 
 
 def replace_journal(folder: Path) -> Journal:

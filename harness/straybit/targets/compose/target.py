@@ -7,6 +7,7 @@ import re
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -23,7 +24,7 @@ from straybit.target import Answer
 from straybit.targets.announce import LOG, announce
 from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.next_up import UpdateChoice
+from straybit.targets.compose.containers.next_up import PatchedFiles, UpdateChoice
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying import reach
 from straybit.targets.compose.copying.guard.guard import OriginalGuard
@@ -78,6 +79,12 @@ class Compose(msgspec.Struct, frozen=True):
     traffic: Callable[[], Iterable[Answer] | None] | None = None
     update_to: str = ""
     update_from: str = ""
+
+
+class PatchedCompose(Compose, frozen=True, kw_only=True):
+    """The same, on copies whose next `up` applies a `patch` of straybit's own."""
+
+    patch: PatchedFiles
 
 
 @contextmanager
@@ -170,6 +177,8 @@ def start_compose(
 
 def _read_application(engine: Engine, file: Path, target: Compose) -> Application:
     update = UpdateChoice.parse(target.update_to, target.update_from)
+    if isinstance(target, PatchedCompose):
+        update = replace(update, patch=target.patch)
     application = Application(engine, [str(file)], update=update)
     if len(application.files) > 1:  # the header has named the first
         announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")

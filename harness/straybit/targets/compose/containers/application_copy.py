@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -37,6 +37,20 @@ class CopyVersion:
     model: Model
     whole_model: Model
     with_jobs: Sequence[str]
+
+    def with_services_of(self, other: CopyVersion, names: Collection[str]) -> CopyVersion:
+        """Return the version in which some services have the settings of another version."""
+        return CopyVersion(
+            model=_mix(self.model, other.model, names),
+            whole_model=_mix(self.whole_model, other.whole_model, names),
+            with_jobs=self.with_jobs,
+        )
+
+
+def _mix(old: Model, new: Model, names: Collection[str]) -> Model:
+    services = {name: one for name, one in new["services"].items() if name in names}
+    sections = {key: {**old[key], **new[key]} for key in ("volumes", "configs", "secrets")}
+    return {**old, **sections, "services": {**old["services"], **services}}
 
 
 class ApplicationCopy(Application):
@@ -79,6 +93,8 @@ class ApplicationCopy(Application):
         self.first_version = first_version
         self.next_version = next_version
         self.next_up = next_up
+        self.lacks_patch = original.update.patch is not None
+        """Whether straybit's own fix is still to be applied to it."""
         self._ports = ports
         self.use(first_version)
         self._variables = variables
@@ -131,6 +147,15 @@ class ApplicationCopy(Application):
             if name in written["services"] or "profiles" not in one
         }
         self.model = {**self._all_profiles, "services": active}
+
+    def begin_with_next(self, services: Collection[str]) -> None:
+        """Give only some services their next settings, and make that the `first_version`."""
+        self.first_version = self.first_version.with_services_of(self.next_version, services)
+        self.next_up = self.next_up.without(services)
+        if self.next_up.gaps or not self.next_up.changes:
+            self.next_version = self.first_version
+        self.lacks_patch = False
+        self.use(self.first_version)
 
     @property
     def with_jobs(self) -> Sequence[str]:

@@ -97,9 +97,13 @@ class ComposeCommands:
 
     def create(self, names: Collection[str] = ()) -> None:
         """Do all of `up` but the starts, and verify that no container has the user's files."""
-        copy, services = self._copy, self._services
         with waiting_for("compose to create the containers"):
             self._guardian.do(self._command("up", "--no-start", *self._select(names)))
+        self.follow_creation()
+
+    def follow_creation(self) -> None:
+        """Wait until the new containers are known, and verify that none has the user's files."""
+        copy, services = self._copy, self._services
         copy.note_volumes()
         summaries = copy.by_name()
         for summary in summaries.values():
@@ -130,10 +134,7 @@ class ComposeCommands:
         services.leaving.update(name for name in services if name not in services.names)  # jobs
         call = self._command("up", "--detach", "--no-recreate", *self._select(names))
         error = self._try(msgspec.structs.replace(call, budget_s=UP_TIMEOUT_S))
-        services.replacements.catch_up()
-        LIVE.wait_until(self._are_starts_known, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
-        for name in filter(services.is_down_on_purpose, names or services.names):
-            services.expect_no_exit(name)
+        self.follow_starts(names)
         if self._with_jobs and not error:
             with waiting_for("the jobs to finish", UP_TIMEOUT_S):
                 LIVE.wait_until(self._have_all_finished, JOB_S, every_s=JOB_POLL_S)
@@ -141,6 +142,14 @@ class ComposeCommands:
                     lambda: not self.list_running_jobs(), UP_TIMEOUT_S, every_s=JOB_POLL_S
                 )
         return error
+
+    def follow_starts(self, names: Collection[str]) -> None:
+        """Wait until the starts of these containers, or else of all, are known."""
+        services = self._services
+        services.replacements.catch_up()
+        LIVE.wait_until(self._are_starts_known, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
+        for name in filter(services.is_down_on_purpose, names or services.names):
+            services.expect_no_exit(name)
 
     def _try(self, call: ComposeCall) -> str:
         try:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from straybit.chaos.errors import TargetError
@@ -12,11 +12,21 @@ MAX_NAMED_SETTINGS = 4
 
 
 @dataclass(frozen=True, kw_only=True)
+class PatchedFiles:
+    """straybit's own fix of some `services`. `paths` pairs each changed file with its new one."""
+
+    paths: tuple[tuple[str, str], ...]
+    services: tuple[str, ...]
+
+
+@dataclass(frozen=True, kw_only=True)
 class UpdateChoice:
     """Another update than the next `up`: to these `images` by service, or from a git `revision`."""
 
     images: Mapping[str, str] = field(default_factory=dict)
     revision: str = ""
+    patch: PatchedFiles | None = None
+    """The files to take for the user's own."""
 
     @classmethod
     def parse(cls, images: str, revision: str) -> UpdateChoice:
@@ -79,6 +89,11 @@ class NextUp:
     changes: Sequence[ServiceChange] = ()
     gaps: Sequence[Gap] = ()
     unstarted: Sequence[str] = ()
+
+    def without(self, services: Collection[str]) -> NextUp:
+        """Return what is left to do once these services have new containers."""
+        changes = [change for change in self.changes if change.service not in services]
+        return NextUp(changes=changes, gaps=self.gaps if changes else (), unstarted=self.unstarted)
 
     def describe(self) -> str:
         """Return a sentence on what it would change, or that there is nothing."""

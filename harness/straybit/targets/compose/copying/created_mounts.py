@@ -94,7 +94,7 @@ def _is_met(entry: Model, mount: Mount | None, volumes: VolumeKeys) -> bool:
     if entry["type"] == "bind":
         return is_name_of(mount.source, _unescaped(entry["source"]))
     if not entry.get("source"):
-        return bool(ANONYMOUS_NAME.fullmatch(mount.name))
+        return _is_anonymous(mount, volumes)
     return bool(volumes.declared[entry["source"]].get("name") == mount.name)
 
 

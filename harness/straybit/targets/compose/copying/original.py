@@ -16,6 +16,7 @@ from straybit.chaos.errors import TargetError
 from straybit.stores.facts import KnownStore
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.next_up import NextUp
+from straybit.targets.compose.containers.patched import PatchedApplication
 from straybit.targets.compose.containers.programs import command_lines, guess_store
 from straybit.targets.compose.copying.contents import find_content_variables
 from straybit.targets.compose.copying.images import name_image, pull_missing
@@ -75,9 +76,11 @@ class Original:
 
     def _read_versions(self, say: Callable[[str], None]) -> Versions:
         application, choice = self.application, self.application.update
-        written = self._read_model()
+        written = newer = _read_model(application)
         require_known_keys(written)
-        newer = with_images(written, choice.images)
+        if choice.patch:
+            newer = _read_model(PatchedApplication(application, choice.patch))
+        newer = with_images(newer, choice.images)
         if self.checkout is None:
             pull_missing(self._engine, choice.images.values(), say)
             return from_containers(application, written, self._first_containers, newer)
@@ -97,18 +100,6 @@ class Original:
         active = self.application.model["services"].keys() & self.model["services"].keys()
         new = sorted(active.difference(containers, started))
         return PendingChanges(self._engine, self._versions, containers).find(started, new)
-
-    def _read_model(self) -> Model:
-        model = self.application.model
-        if not any(model["services"].values()):
-            raise TargetError(
-                "The compose file cannot be read without the variables with which the application "
-                "was started. A copy needs them, too, so set them. `docker compose config` "
-                "names the first."
-            )
-        with suppress(EngineError):  # a service with a profile may need a file that is missing
-            model = self.application.model_with_profiles()
-        return {**model, "services": {name: one for name, one in model["services"].items() if one}}
 
     @cached_property
     def wanted(self) -> list[str]:
@@ -223,3 +214,16 @@ class Original:
     def memory_bytes(self) -> int:
         """Return what the processes of its containers hold, without the cache of files."""
         return measure_usage(self._engine, (one.id for one in self.running.values())).memory
+
+
+def _read_model(application: Application) -> Model:
+    model = application.model
+    if not any(model["services"].values()):
+        raise TargetError(
+            "The compose file cannot be read without the variables with which the application "
+            "was started. A copy needs them, too, so set them. `docker compose config` "
+            "names the first."
+        )
+    with suppress(EngineError):  # a service with a profile may need a file that is missing
+        model = application.model_with_profiles()
+    return {**model, "services": {name: one for name, one in model["services"].items() if one}}

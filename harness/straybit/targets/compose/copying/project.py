@@ -296,11 +296,13 @@ class CopyProject:
             view_sockets=self._view_sockets,
         )
         next_up, present = files.find_next_up(), files.build_present()
+        patch = self._original.application.update.patch
+        has_next = patch or (next_up.changes and not next_up.gaps)
         self.application = ApplicationCopy(
             self._original.application,
             self._file,
             first_version=present,
-            next_version=files.build_next() if next_up.changes and not next_up.gaps else present,
+            next_version=files.build_next() if has_next else present,
             next_up=next_up,
             ports={name: one.get("ports") or [] for name, one in self._services.items()},
             variables=self._original.content_variables.values,
@@ -309,6 +311,8 @@ class CopyProject:
             blocked_hosts=self.blocked_hosts,
             find_view_gaps=self.view.find_gaps,
         )
+        if patch and not (self._seed.has_data or self._seed.why_empty):  # there is nothing to move
+            self.application.begin_with_next(patch.services)
         self.application.note_volumes = self._note_anonymous_volumes
         self.application.left_out = self._concessions.left_out
         self.application.data_failures = self._concessions.data_failures

@@ -102,7 +102,7 @@ def from_containers(
     """Begin with the container of each service, and end with `newer`. The files say `written`."""
     containers = {name: one for name, one in containers.items() if name in written["services"]}
     matches = match_containers(application, written, containers) if containers else {}
-    volumes = VolumeKeys(written.get("volumes") or {})
+    volumes = VolumeKeys({**(written.get("volumes") or {}), **(newer.get("volumes") or {})})
     services = dict(written["services"])
     for name, container in containers.items():
         is_same = matches[name] is Match.SAME

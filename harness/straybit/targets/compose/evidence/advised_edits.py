@@ -60,4 +60,4 @@ class AdvisedEdits:
         parts = list(advice)
         has_remedy = any(isinstance(part, Cause) and part.remedy for part in parts)
         steps = describe_steps(self.find_unsaved()) if has_remedy else []
-        return [*parts, f"{TITLE}:", *steps] if steps else parts
+        return [*parts, "\n".join([f"{TITLE}:", *steps])] if steps else parts

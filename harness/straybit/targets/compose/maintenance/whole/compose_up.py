@@ -30,7 +30,7 @@ from straybit.targets.compose.system.node_disks import explaining
 from straybit.targets.compose.system.system import ComposeSystem
 
 
-class _WholeUp(ApplicationChange):
+class WholeUp(ApplicationChange):
     """`up` on a `version` of a copy, after which the containers `replaced` are new."""
 
     def __init__(
@@ -146,7 +146,7 @@ class _WholeUp(ApplicationChange):
         return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""
 
 
-class WholeDownAndUp(_WholeUp):
+class WholeDownAndUp(WholeUp):
     """`down` and `up`, with the images and settings that the compose files have now."""
 
     def __init__(self, system: ComposeSystem, fault: str) -> None:
@@ -161,7 +161,7 @@ class WholeDownAndUp(_WholeUp):
         self._compose.create()
 
 
-class WholeUpdate(_WholeUp):
+class WholeUpdate(WholeUp):
     """`up` alone, which only replaces the containers that differ in another `version`."""
 
     def __init__(self, system: ComposeSystem, fault: str, version: CopyVersion) -> None:

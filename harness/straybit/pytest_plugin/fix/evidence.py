@@ -1,0 +1,81 @@
+"""What the process of a failed test knows about its causes, and about the user's containers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace as replace_members
+from typing import Any
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from straybit.causes.records import Advice, Cause, Defect
+from straybit.chaos.errors import TrialFailed
+from straybit.journal.records import Explanation, Finding
+from straybit.journal.unsaved import UnsavedData
+from straybit.report.console.failure import describe_finding
+from straybit.report.suite import saving_steps
+from straybit.targets.compose.system.system import ComposeSystem
+
+POINTER = 'see "What to change" at the end of this run.'
+
+
+class FixEvidence(msgspec.Struct, frozen=True, kw_only=True):
+    """A failure of the test in `path`, on a copy of the `project` that `target` describes.
+
+    It is not masked.
+    """
+
+    path: str
+    target: tuple[str, ...]
+    project: str
+    finding: Finding | None
+    unsaved: UnsavedData
+
+
+def list_causes(finding: Finding | None) -> list[Explanation]:
+    """Return the causes of a failure, and those of its defects."""
+    if finding is None:
+        return []
+    return [*finding.explanations, *(one for part in finding.defects for one in part.explanations)]
+
+
+def export_evidence(
+    item: pytest.Item, system: ComposeSystem, failure: BaseException
+) -> dict[str, Any]:
+    """Return a `FixEvidence` as built-in types, which xdist can send."""
+    original = system.require_copy("A fix").original
+    files = [original.description_file.path] if original.description_file else original.files
+    evidence = FixEvidence(
+        path=str(item.path),
+        target=tuple(str(file.absolute()) for file in files),
+        project=original.project,
+        finding=describe_finding(failure) if isinstance(failure, TrialFailed) else None,
+        unsaved=system.backend.edits.find_unsaved(),
+    )
+    return dict(msgspec.to_builtins(evidence))
+
+
+def hold_back_remedies(failure: BaseException) -> None:
+    """Leave a failure's changes to the compose files, and the steps, to the short answer."""
+    if isinstance(failure, TrialFailed) and failure.advice:
+        failure.reword_advice(*map(_in_defect, _without_steps(failure.advice_parts)))
+
+
+def _without_steps(advice: Iterable[Advice | Defect]) -> Iterator[Advice | Defect]:
+    for part in advice:
+        if not (isinstance(part, str) and part.startswith(saving_steps.TITLE)):
+            yield part
+
+
+def _in_defect(part: Advice | Defect) -> Advice | Defect:
+    if isinstance(part, Defect):
+        return replace_members(part, advice=list(map(_point_to_answer, part.advice)))
+    return _point_to_answer(part)
+
+
+def _point_to_answer(part: Advice) -> Advice:
+    if isinstance(part, Cause) and part.remedy and part.remedy.changes:
+        return replace(part, remedy=replace(part.remedy, text=POINTER), alternatives=())
+    return part

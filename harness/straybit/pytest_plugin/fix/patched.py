@@ -1,0 +1,98 @@
+"""The plugin of the second run. It applies the fix to each new copy, before the test begins."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from pathlib import Path
+
+import pytest
+
+from straybit.chaos.cluster import Cluster
+from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.trial.trials import Trials
+from straybit.journal.fixes import Move, MoveResult
+from straybit.pytest_plugin.fix.plan import OPTION, PlanFolder
+from straybit.pytest_plugin.reports import CLUSTER_TEST
+from straybit.pytest_plugin.starting import PATCH
+from straybit.quoting import gate
+from straybit.targets.compose.maintenance.whole.fix_rehearsal import rehearse_fix
+from straybit.targets.compose.maintenance.whole.fix_steps import ApplyFix
+from straybit.targets.compose.system.system import ComposeSystem
+
+_ORDINARY_EVENTS = frozenset({"Reboot", "OrderlyReboot", "DownAndUp"})
+"""A copy that has come through these without harm is still the fixed application."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Add the option that names the plan's folder."""
+    parser.addoption(OPTION, type=Path)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Register the hooks."""
+    folder = PlanFolder(config.getoption(OPTION))
+    config.pluginmanager.register(_Hooks(config, folder))
+
+
+class _Hooks:
+    def __init__(self, config: pytest.Config, folder: PlanFolder) -> None:
+        self._folder = folder
+        self._plan = folder.read_plan()
+        self._move: Move | None = None
+        """The latest one that has a result."""
+        config.stash[PATCH] = self._plan.patch
+
+    @pytest.hookimpl(tryfirst=True)  # before pytest's own, which runs the test for the last time
+    def pytest_runtest_call(self, item: pytest.Function) -> None:
+        """Apply the fix unless the copy has it, and run a test of a race several times."""
+        trials, system = _system_of(item)
+        if system.require_copy("A fix").lacks_patch:
+            cluster = item.funcargs["cluster"]
+            assert isinstance(cluster, Cluster)
+            fault = ApplyFix(system, self._plan.fix, self._plan.unsaved)
+            self._note(rehearse_fix(fault, trials, cluster.trial))
+        elif self._move is None:
+            self._note(Move(result=MoveResult.NO_DATA))
+        for _ in range(self._plan.runs.get(item.nodeid, 1) - 1):
+            item.runtest()
+            trials.raise_harm()
+
+    def _note(self, move: Move) -> None:
+        self._move = move
+        self._folder.add_move(gate.mask_data(move))
+        if not move.is_safe:
+            raise InvalidTrial(move.reason)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(
+        self, item: pytest.Item
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        """Let the next test have the copy, if that is unharmed."""
+        report = yield
+        if report.when == "call" and report.passed:
+            _keep_unharmed_copy(*_system_of(item))
+        return report
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        """End the run as soon as the fix cannot be offered."""
+        result = yield
+        if self._move is None or not self._move.is_safe:
+            item.session.shouldfail = "the fix is not shown to be safe"
+        return result
+
+
+def _system_of(item: pytest.Item) -> tuple[Trials, ComposeSystem]:
+    trials = item.stash[CLUSTER_TEST].trials
+    assert trials is not None, "only tests with a cluster run again"
+    assert isinstance(trials.system, ComposeSystem), "they have failed on a copy"
+    return trials, trials.system
+
+
+def _keep_unharmed_copy(trials: Trials, system: ComposeSystem) -> None:
+    """The pool still checks the copy before it hands it to the next test."""
+    own = (trial for trial in trials.made if trial not in trials.asides)
+    kinds = {period.kind for trial in own for period in trial.history.faults}
+    copy = system.require_copy("A fix")
+    if kinds and kinds <= _ORDINARY_EVENTS and copy.version is copy.first_version:
+        system.disks.is_damaged = False

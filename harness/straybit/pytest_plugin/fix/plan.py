@@ -1,0 +1,62 @@
+"""The files through which a run of pytest and its second run talk. They are not masked."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import msgspec
+
+from straybit.causes.fix import Fix
+from straybit.journal.fixes import Move
+from straybit.journal.unsaved import UnsavedData
+from straybit.targets.compose.containers.next_up import PatchedFiles
+
+OPTION = "--straybit-patched"
+"""The option of the second run that names the folder."""
+
+
+class Plan(msgspec.Struct, frozen=True, kw_only=True):
+    """The fix to apply to each copy, and how often the test of each id must pass."""
+
+    patch: PatchedFiles
+    fix: Fix
+    unsaved: UnsavedData
+    runs: dict[str, int]
+
+
+_PLANS = msgspec.json.Decoder(Plan)
+_MOVES = msgspec.json.Decoder(Move)
+
+
+@dataclass(frozen=True)
+class PlanFolder:
+    """A private folder with a `Plan`, and with what has come of it. Methods raise OSError."""
+
+    path: Path
+
+    @property
+    def report(self) -> Path:
+        """The folder for the report of the second run."""
+        return self.path / "report"
+
+    def write_plan(self, plan: Plan) -> None:
+        """Store the plan."""
+        (self.path / "plan.json").write_bytes(msgspec.json.encode(plan))
+
+    def read_plan(self) -> Plan:
+        """Return the stored plan."""
+        return _PLANS.decode((self.path / "plan.json").read_bytes())
+
+    def add_move(self, move: Move) -> None:
+        """Store what the fix has done to one copy."""
+        with (self.path / "moves.ndjson").open("ab") as file:
+            file.write(msgspec.json.encode(move) + b"\n")
+
+    def read_moves(self) -> list[Move]:
+        """Return what the fix has done to each copy so far."""
+        with suppress(FileNotFoundError):
+            whole_lines, _, _ = (self.path / "moves.ndjson").read_bytes().rpartition(b"\n")
+            return _MOVES.decode_lines(whole_lines)
+        return []

@@ -1,0 +1,70 @@
+"""Apply straybit's own fix to a copy in a trial, and say what that has done to the data."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from straybit.chaos.checkers.data.catalog import record_data
+from straybit.chaos.checkers.data.protocol import Risk
+from straybit.chaos.errors import InvalidTrial, TrialFailed
+from straybit.chaos.gaps import find_unread, require_no_gaps
+from straybit.chaos.site import FaultValue
+from straybit.chaos.trial.acceptance import risks_behind
+from straybit.chaos.trial.trial import Trial
+from straybit.chaos.trial.trials import Trials
+from straybit.journal.fixes import Move, MoveResult
+from straybit.quoting.phrases import join_phrases
+from straybit.report.console.failure import describe_finding
+from straybit.targets.compose.maintenance.whole.fix_steps import ApplyFix
+
+BUDGETS_TO_RECOVER = 3
+"""The user applies a fix once, so it may take longer than the recovery from a fault."""
+
+_LOSSES = frozenset({Risk.LOST_OLD_DATA, Risk.LOST_WRITES, Risk.WRONG_DATA, Risk.SPREAD})
+_OUTAGES = frozenset({Risk.NO_RECOVERY, Risk.CRASH})
+
+
+def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValue], Trial]) -> Move:
+    """Return the result, which is no part of the test's own. Raises InvalidTrial without one."""
+    _require_whole_copy(fault)
+    trial = new_trial(fault)
+    try:
+        trial.play()
+        trial.expect_recovered(within_s=BUDGETS_TO_RECOVER * trial.budgets["recovered"])
+        trials.raise_harm()
+    except TrialFailed as failure:
+        return _describe_harm(failure)
+    finally:
+        trials.set_aside(trial)
+
+    require_no_gaps(find_unread(trial.history), fault.system.accepted_gaps)
+    check = record_data(trial.history, zero=trial.history.start)
+    if check.possible_losses:
+        raise InvalidTrial(f"{join_phrases(check.possible_losses)} may have lost data in it")
+    fault.system.disks.is_damaged = False  # the test begins here
+    return Move(
+        result=MoveResult.KEEPS_DATA,
+        kept=check.own_compared or {},
+        emptied_caches=check.emptied_caches,
+    )
+
+
+def _require_whole_copy(fault: ApplyFix) -> None:
+    """A user may accept an empty copy for tests, but that shows nothing about the data."""
+    copy = fault.system.require_copy(repr(fault))
+    if not copy.has_data:
+        raise InvalidTrial("the copy has started without your data")
+    if fault.unsaved.is_unread:
+        raise InvalidTrial("straybit could not list what your containers keep outside volumes")
+    require_no_gaps(copy.gaps, fault.system.accepted_gaps)
+    if any(change.service in fault.fix.services for change in copy.next_up.changes):
+        require_no_gaps(copy.next_up.gaps, ())
+
+
+def _describe_harm(failure: TrialFailed) -> Move:
+    risks, sentence = risks_behind(failure), describe_finding(failure).sentence
+    if not _LOSSES.isdisjoint(risks):
+        return Move(result=MoveResult.LOSES_DATA, reason=sentence)
+    if not _OUTAGES.isdisjoint(risks):
+        return Move(result=MoveResult.BREAKS_APPLICATION, reason=sentence)
+    return Move(result=MoveResult.NO_VERDICT, reason=sentence)
