@@ -55,7 +55,7 @@ class TrialFailed(_TrialError, AssertionError):
     advice_parts: Sequence[Advice | Defect] = ()
     """The records from which the paragraph of advice was made."""
     outcome_line: str | None = None
-    """A line of the message that only names the outcome, which a plainer one may replace."""
+    """The line of the message that only names the outcome. A plainer one may replace it."""
 
     def add_advice(self, *advice: Advice | Defect) -> None:
         """Add a paragraph of advice to the message."""

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from straybit.pytest_plugin.screen import AnyScreen
 
 LOGGER = "straybit.targets"
-"""It announces what straybit is about to do to a user's containers."""
+"""The logger that announces what straybit is about to do to a user's containers."""
 PROGRESS: pytest.StashKey[Progress] = pytest.StashKey()
 
 
@@ -36,7 +36,7 @@ class Progress(logging.Handler):
         self._is_quiet = config.getoption("verbose", 0) < -1
         self._screen: AnyScreen | None = None
         self.open_screen: Callable[[str], AnyScreen] = self._open_terminal
-        """Gets the name of the test whose status it will show, if any."""
+        """The function that opens a screen, given the name of the test whose status it shows."""
         self._display = ExitStack()
         self._has_had_cluster = False
         config.stash[PROGRESS] = self
@@ -117,7 +117,7 @@ class Progress(logging.Handler):
 
     @pytest.hookimpl(wrapper=True, trylast=True)  # it ends before the terminal's summary
     def pytest_sessionfinish(self) -> Generator[None, object, object]:
-        """Show it while an interrupted run stops its cluster."""
+        """Show the status while an interrupted run stops its cluster."""
         with self._display:
             if self._has_had_cluster:
                 self._display.enter_context(self._showing("straybit", pytest.Stash()))

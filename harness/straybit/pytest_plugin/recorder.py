@@ -53,7 +53,10 @@ _CRASH = "???"
 
 
 class SuiteRecorder:
-    """Records a run. `suite` has members of its `Suite`. It never raises OSError."""
+    """Records the tests of a pytest run in its journal, and writes the report.
+
+    `suite` has members of the journal's `Suite`. It never raises OSError.
+    """
 
     def __init__(self, session: pytest.Session, suite: Mapping[str, Any]) -> None:
         config = session.config

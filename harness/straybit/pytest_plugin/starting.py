@@ -184,7 +184,10 @@ def late_harm_of(systems: Pool) -> LateHarmWatch:
 def forget_faults_with_test(
     request: pytest.FixtureRequest, target: Target | Compose, systems: Pool
 ) -> None:
-    """Do not probe a fixture's written target after its test: it may need other fixtures."""
+    """Forget a test's faults when it ends, if its target is one that a fixture has written.
+
+    Such a target must not be probed for late harm after its test: it may need other fixtures.
+    """
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as in `get_system`
 
     if not isinstance(target, Compose):
@@ -248,7 +251,7 @@ def workload(cluster: Cluster, clients: Clients | None, max_writes: int) -> Iter
 
 
 def skip_without_writes(item: pytest.Item, cluster: Cluster) -> None:
-    """Skip a test that has the marker, if its commands or clients only reach a store."""
+    """Skip a test marked `with_writes` if no write goes through the application."""
     if item.get_closest_marker(MARKER) and not writes_through_application(cluster):
         pytest.skip("no write goes through the application; give the visitor `write` and `read`")
 

@@ -131,7 +131,7 @@ class _SummaryHooks:
             self._start_recorder()
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
-        """Write the report now: SIGKILL may come before the clusters have stopped."""
+        """Write the report at once on an interrupt, since SIGKILL may come before the end."""
         if self._collected is None:
             self._end_collection((), uses_straybit=self._take_marker())
         if self._recorder is not None:

@@ -1,4 +1,4 @@
-"""A compose file as a target."""
+"""Start the application of a compose file as the system that trials test."""
 
 from __future__ import annotations
 
@@ -213,7 +213,7 @@ def _learn(
     folder: Path,
     guard: OriginalGuard | None,
 ) -> ComposeSystem:
-    """Return the system, after it has recorded its baseline."""
+    """Build the system for a host, record its baseline, and return it."""
     send = _sender(target, host.services, folder)
     system = compose_system(host, send and guarded(send, guard), setup)
     system.learn()

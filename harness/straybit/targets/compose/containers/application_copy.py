@@ -23,7 +23,10 @@ from straybit.targets.compose.description.description import FILES_KEY, KEY
 from straybit.targets.compose.description.links import Model
 
 FindBreaches = Callable[[Mapping[str, Any], Callable[[str], bool]], Iterable[str]]
-"""Gets what the engine says about a container, and what tells whether the copy has an id."""
+"""A function that lists what a container shares with the original.
+
+It gets what the engine says about the container, and a test for the ids of the copy.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,7 +57,7 @@ def _mix(old: Model, new: Model, names: Collection[str]) -> Model:
 
 
 class ApplicationCopy(Application):
-    """The project in `file`, which begins with `first_version`.
+    """A copy of an application: the compose project in `file`, at first in `first_version`.
 
     Its `next_version` has the changes of `next_up`, unless that has gaps.
     Its own `model` also has the description, and the `ports` that the original publishes.
@@ -80,7 +83,7 @@ class ApplicationCopy(Application):
         self.original = original
         self.file = file
         self.whole_file = file.with_name("with-jobs.json")
-        """The compose file with the `whole_model`."""
+        """The path of the compose file that also has the jobs, as in `whole_model`."""
         self.project = first_version.model["name"]
         self.label = f"{PROJECT}={self.project}"
         self._files_read = [file]
@@ -102,31 +105,31 @@ class ApplicationCopy(Application):
         self._separate_ids: set[str] = set()
 
         self.gate = gate
-        """The id of a container in all its networks."""
+        """The id of the gate, a container that is in all of the copy's networks."""
         self.blocked_hosts = blocked_hosts
         """Returns the outside hosts that each service has called in vain so far."""
         self.find_view_gaps = find_view_gaps
-        """Returns a gap for each service that has needed more of the engine than its view."""
+        """Returns a gap for each service that needed more of the engine than its view shows."""
         self.start_s = 0.0
-        """How long its containers took to run, and to pass their `healthcheck`."""
+        """How long the copy's containers took to run, and to pass their `healthcheck`."""
         self.has_data = False
-        """Whether it has any data of the original."""
+        """Whether the copy has any data of the original."""
         self.originals: Mapping[str, ContainerDetails] = {}
-        """The running containers whose data it has."""
+        """The running containers of the original whose data was copied."""
         self.describe_limits: Callable[[], Sequence[str]] = list
-        """Returns a sentence for each thing that it lacks, or cannot reach."""
+        """Returns a sentence for each thing that the copy lacks, or cannot reach."""
         self.gaps: Sequence[Gap] = ()
-        """The data and the services that it lacks."""
+        """The gaps for the data and the services that the copy lacks."""
         self.data_failures: Mapping[str, str] = {}
         """The containers that only start without their data, each with how it has exited."""
         self.left_out: Mapping[str, str] = {}
-        """The services that it lacks, each with the reason."""
+        """The services that the copy lacks, each with the reason."""
         self.risks: Sequence[str] = ()
-        """A sentence for each thing that has kept it from starting as it was."""
+        """A sentence for each thing that kept the copy from starting like the original."""
         self.is_kept = False
-        """Whether it must outlast the run."""
+        """Whether the copy must outlast the run."""
         self.note_volumes: Callable[[], None] = lambda: None
-        """Makes sure that the anonymous volumes of its containers are removed in the end."""
+        """Makes sure that the anonymous volumes of the copy's containers are removed in the end."""
 
     def use(self, version: CopyVersion) -> None:
         """Write the compose files of a version. Its containers follow at the next `up`."""
@@ -159,12 +162,12 @@ class ApplicationCopy(Application):
 
     @property
     def with_jobs(self) -> Sequence[str]:
-        """Its services, and the jobs that `up` would run again after `down`."""
+        """The copy's services, and the jobs that `up` would run again after `down`."""
         return self.version.with_jobs
 
     @property
     def has_update(self) -> bool:
-        """Whether the next `up` would change it."""
+        """Whether the next `up` would change the copy."""
         return self.version is not self.next_version
 
     @override
@@ -173,7 +176,7 @@ class ApplicationCopy(Application):
         return msgspec.structs.replace(call, env=self._variables)
 
     def compose_whole(self, *arguments: str) -> ComposeCall:
-        """Like `compose`, for `whole_file`."""
+        """Build a `docker compose` command for the file that includes the jobs."""
         call = self.compose(*arguments)
         own, whole = f"--file={self.file}", f"--file={self.whole_file}"
         options = tuple(whole if option == own else option for option in call.options)

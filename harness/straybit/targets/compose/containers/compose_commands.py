@@ -40,9 +40,10 @@ class FailedJob(NamedTuple):
 
 
 class ComposeCommands:
-    """With `with_jobs`, they also run the jobs that the original has finished.
+    """The compose commands that stop, create and start the containers of a copy.
 
-    Methods raise BackendError.
+    With `with_jobs`, they also run the jobs that the original has finished. Methods raise
+    BackendError.
     """
 
     def __init__(
@@ -60,7 +61,7 @@ class ComposeCommands:
         self._command = copy.compose_whole if with_jobs else copy.compose
 
     def _select(self, names: Collection[str]) -> list[str]:
-        """Without any names, that is the whole application."""
+        """Return the arguments that select these containers, or without names all services."""
         chosen = set(map(service_of, names or self._services.names))
         if self._with_jobs and not names:
             return sorted(chosen.union(self._copy.with_jobs))
@@ -68,7 +69,7 @@ class ComposeCommands:
 
     @contextmanager
     def stopping(self, names: Collection[str]) -> Iterator[None]:
-        """Excuse the exit of any container during the block, which must stop these."""
+        """Excuse the exits of containers during the block, which must stop those in `names`."""
         services = self._services
         running = [name for name in services.names if services.ended(name) is None]
         for name in names:
@@ -96,7 +97,10 @@ class ComposeCommands:
         self._guardian.do(DockerCall(("rm", services.id_of(name))))
 
     def create(self, names: Collection[str] = ()) -> None:
-        """Do all of `up` but the starts, and verify that no container has the user's files."""
+        """Create the containers as `up` would, without starting them.
+
+        Also verify that none of them has the user's files.
+        """
         with waiting_for("compose to create the containers"):
             self._guardian.do(self._command("up", "--no-start", *self._select(names)))
         self.follow_creation()
@@ -175,7 +179,10 @@ class ComposeCommands:
         return others
 
     def _have_all_finished(self) -> bool:
-        """A service that is new may be a job, or may never end."""
+        """Return whether all containers that are not meant to stay up have exited.
+
+        A service that is new may be a job, or may never end.
+        """
         return not self._list_others()
 
     def list_running_jobs(self) -> list[str]:

@@ -21,7 +21,7 @@ class PatchedFiles:
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateChoice:
-    """Another update than the next `up`: to these `images` by service, or from a git `revision`."""
+    """The user's choice of another update than the next `up`: new `images`, or a `revision`."""
 
     images: Mapping[str, str] = field(default_factory=dict)
     revision: str = ""
@@ -44,7 +44,10 @@ class UpdateChoice:
 
 @dataclass(frozen=True, kw_only=True)
 class MountChange:
-    """What a service has at a `point`, such as `the volume shop_data`; empty for no mount."""
+    """A change of what a service has mounted at a `point`.
+
+    `old` and `new` are phrases such as `the volume shop_data`, and empty for no mount.
+    """
 
     point: str
     old: str
@@ -96,7 +99,7 @@ class NextUp:
         return NextUp(changes=changes, gaps=self.gaps if changes else (), unstarted=self.unstarted)
 
     def describe(self) -> str:
-        """Return a sentence on what it would change, or that there is nothing."""
+        """Return a sentence on what the next `up` would change, or that it changes nothing."""
         if self.changes:
             return f"The next `up` {'; and it '.join(map(str, self.changes))}."
         sentence = "There is nothing to update: the next `up` would replace no container."

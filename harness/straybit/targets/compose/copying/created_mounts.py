@@ -99,7 +99,7 @@ def _is_met(entry: Model, mount: Mount | None, volumes: VolumeKeys) -> bool:
 
 
 def _is_anonymous(mount: Mount, volumes: VolumeKeys) -> bool:
-    """A compose file may name a volume that once was anonymous."""
+    """Return whether a mount is an anonymous volume that the compose file does not name."""
     return bool(ANONYMOUS_NAME.fullmatch(mount.name)) and not volumes.find(mount.name)
 
 

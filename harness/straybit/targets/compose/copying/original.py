@@ -212,7 +212,7 @@ class Original:
         return addresses
 
     def memory_bytes(self) -> int:
-        """Return what the processes of its containers hold, without the cache of files."""
+        """Return the memory that the running containers hold, without the cache of files."""
         return measure_usage(self._engine, (one.id for one in self.running.values())).memory
 
 

@@ -64,7 +64,9 @@ _VOLUME_KEY = "com.docker.compose.volume"
 
 @dataclass(frozen=True, kw_only=True)
 class Concessions:
-    """What a copy lacks, so that it can start. Each service that is `left_out` has the reason.
+    """What a copy gives up in order to start: services, pid files, or all data.
+
+    Each service that is `left_out` has the reason. Each service that is `left_out` has the reason.
 
     `data_failures` says how each container has exited that only starts without its data.
     """
@@ -76,7 +78,10 @@ class Concessions:
 
 
 class CopyProject:
-    """Call `create`, and `close` in any case. The guardian removes it. Raises EngineError."""
+    """The compose project of one copy: its networks, volumes and containers.
+
+    Call `create`, and `close` in any case. The guardian removes it. Methods raise EngineError.
+    """
 
     application: ApplicationCopy
     _belongings: Belongings
@@ -133,7 +138,10 @@ class CopyProject:
         guardian.set_undo(_UNDO_KEY, self._removal())
 
     def create(self, *, on_private_disks: bool) -> None:
-        """Create all of it, and start nothing. The engine may allow no private disks."""
+        """Create the copy's networks, volumes and containers, and start nothing.
+
+        The engine may allow no private disks.
+        """
         earlier_volumes = set(list_volumes(self._engine))
         seal = self._seal()
         self._view_sockets = self.view.open(seal.networks)
@@ -199,7 +207,7 @@ class CopyProject:
         self._guardian.do(self.application.compose("up", "--detach", "--no-recreate", *services))
 
     def containers(self) -> dict[str, ContainerDetails]:
-        """Return its containers as they are now."""
+        """Return the copy's containers as they are now."""
         summaries = self.application.by_name()
         details = {name: self.application.inspect(one.id) for name, one in summaries.items()}
         return {name: one for name, one in details.items() if one is not None}
@@ -275,7 +283,10 @@ class CopyProject:
                 self._files[part.source] = f"{folder}/{COPIED_FILE}"
 
     def _special_points(self) -> set[str]:
-        """A copy has no service with a socket or a device that leads anywhere."""
+        """Return the mount points of the sockets and devices that the copy's services have.
+
+        None of them leads anywhere, since a copy leaves out any service with one that does.
+        """
         uses = self._seed.plan.special_uses
         return {
             self._seed.moved_points(use.service).get(use.point, use.point)
@@ -320,7 +331,7 @@ class CopyProject:
         self.application.originals = self._original.running if self.has_data else {}
 
     def own_volumes(self) -> CopyVolumes:
-        """Return what the faults of disks may use."""
+        """Return the copy's volumes, which the faults of disks may use."""
         folders = set()
         for part in self._seed.plan.parts.values():
             if not (part.is_file or any(use.key or use.container for use in part.uses)):
@@ -334,21 +345,31 @@ class CopyProject:
     # -- the end -----------------------------------------------------------------------------------
 
     def _note_anonymous_volumes(self) -> None:
-        """A container that is replaced leaves them behind."""
+        """Add the copy's anonymous volumes to what is removed at the end.
+
+        A container that is replaced leaves them behind.
+        """
         mounted = (name for summary in self.application.members() for name in summary.volumes)
         new = set(filter(ANONYMOUS_NAME.fullmatch, mounted))
         self._anonymous |= new.difference(self._belongings.earlier_volumes)
         self._guardian.set_undo(_UNDO_KEY, self._removal())
 
     def _removal(self) -> list[Action]:
-        """A volume has lost its labels if `down --volumes` has met it on a private disk."""
+        """Return the actions that remove the copy.
+
+        Volumes are also removed by name, since one loses its labels if `down --volumes` meets it on
+        a private disk.
+        """
         actions: list[Action] = [Removal(self._run)]
         if names := [*self._volumes.values(), *self._anonymous]:
             actions.append(DockerCall(("volume", "rm", "--force", *names), may_fail=True))
         return [*actions, FolderRemoval(str(self._file.parent))]
 
     def close(self) -> None:
-        """Remove the containers now, so that nothing has to stop them gently; or keep them."""
+        """Remove the copy's containers at once, unless it is to be kept, and end its agents.
+
+        Nothing then has to stop the containers gently.
+        """
         closings = [self.gate.close, self.view.close]
         if isinstance(self.private_disks, PrivateDisks):
             closings.append(self.private_disks.agent.close)
@@ -373,7 +394,7 @@ class CopyProject:
                 self.private_disks.uncover()
 
     def remove(self) -> None:
-        """Remove all of it now."""
+        """Remove the whole copy now, with its volumes and networks."""
         self.close()
         if isinstance(self.private_disks, PrivateDisks):
             self.private_disks.remove()

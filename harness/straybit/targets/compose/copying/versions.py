@@ -38,14 +38,15 @@ from straybit_faults.names import suggest_alternatives
 OTHER_SETTING = "another setting, such as a port or a label"
 _SECTIONS = ("services", "networks", "volumes", "configs", "secrets")
 _NOT_HASHED = ("image", "build", "pull_policy", "depends_on", "profiles", "scale", "develop")
-"""These keys give a service no new container, apart from the image, which is compared by its id."""
+"""The keys that give a service no new container. The image does, but is compared by its id."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Versions:
-    """`first_services` are those that `up` starts in the `present` version.
+    """The compose models of an application as it is, and after its next `up`.
 
-    `matches` says of each service with a container whether compose would keep that.
+    `first_services` are those that `up` starts in the `present` version. `matches` says of each
+    service with a container whether compose would keep that.
     """
 
     present: Model
@@ -59,7 +60,7 @@ class Versions:
         return list(list_changed_mounts(old, new, self.next["volumes"]))
 
     def list_changed_settings(self, service: str) -> list[str]:
-        """Return a phrase for each other setting of a service that the next `up` changes."""
+        """Return a phrase for each setting of a service, except mounts, that `up` would change."""
         match = self.matches.get(service, Match.UNKNOWN)
         phrases = [] if match is Match.SAME else list(self._compare(service))
         is_unexplained = match is Match.CHANGED and not self.list_changed_mounts(service)
@@ -99,7 +100,10 @@ def from_containers(
     containers: Mapping[str, ContainerDetails],
     newer: Model,
 ) -> Versions:
-    """Begin with the container of each service, and end with `newer`. The files say `written`."""
+    """Return the versions of an update from the existing containers to the model `newer`.
+
+    `written` is what the compose files say.
+    """
     containers = {name: one for name, one in containers.items() if name in written["services"]}
     matches = match_containers(application, written, containers) if containers else {}
     volumes = VolumeKeys({**(written.get("volumes") or {}), **(newer.get("volumes") or {})})
@@ -125,7 +129,10 @@ def _as_created(
     *,
     is_same: bool,
 ) -> Model:
-    """If compose finds the settings the same, any other difference is the engine's own doing."""
+    """Return a service with the settings and mounts with which its container was created.
+
+    If compose finds the settings the same, any other difference is the engine's own doing.
+    """
     image = find_image(engine, container.image).get("Config")
     if is_same or image is None:  # without its defaults, no other setting can be compared
         settings = created_settings.policy_as_created(service, container)
@@ -149,7 +156,10 @@ def _as_created(
 def from_revision(
     application: Application, newer: Model, revision: Revision, say: Callable[[str], None]
 ) -> Versions:
-    """Begin with the files of a revision, and end with `newer`. Build what has changed."""
+    """Return the versions of an update from a git revision to the model `newer`.
+
+    The images that have changed are built.
+    """
     earlier = revision.read_model(newer)
     require_known_keys(earlier)
     first = [
@@ -168,7 +178,10 @@ def from_revision(
 
 
 def _fetch_images(application: Application, versions: Versions, say: Callable[[str], None]) -> None:
-    """Pull what is missing. A build that has changed gets a name of ours for each version."""
+    """Pull or build the images that both versions need.
+
+    A build that has changed gets a name of ours for each version.
+    """
     sides = [
         ("before", versions.present, versions.first_services),
         ("after", versions.next, application.model["services"]),
@@ -189,7 +202,10 @@ def _fetch_images(application: Application, versions: Versions, say: Callable[[s
 
 
 def _rename_image(model: Model, built: str, image: str) -> None:
-    """A job or a worker may use the image that another service builds."""
+    """Rename the image that a service builds, also in the services that use it.
+
+    A job or a worker may use the image that another service builds.
+    """
     old_image = name_image(model, built)
     for name, service in model["services"].items():
         if name == built or ("build" not in service and service.get("image") == old_image):
@@ -197,7 +213,10 @@ def _rename_image(model: Model, built: str, image: str) -> None:
 
 
 def _merge(fallback: Model, chosen: Model) -> dict[str, Any]:
-    """A service that only `fallback` has is not started, or else keeps running as an orphan."""
+    """Return the `chosen` model, with the services and volumes that only `fallback` has.
+
+    Such a service is not started, or else keeps running as an orphan.
+    """
     sections = {key: {**(fallback.get(key) or {}), **(chosen.get(key) or {})} for key in _SECTIONS}
     return deepcopy({**chosen, **sections})
 

@@ -139,7 +139,10 @@ def _require_agreement(application: Application) -> None:
 
 
 def _with_files(seen: SeenApplication, application: Application) -> SeenApplication:
-    """Add what the files say about backups and images. This runs none of their commands."""
+    """Return `seen` with the backups and images that the compose files name.
+
+    This runs none of their commands.
+    """
     model = application.model
     backed_up = list((model.get(KEY) or {}).get("backups") or ())
     with suppress(EngineError):  # a service with a profile may need a file that is missing

@@ -16,7 +16,10 @@ from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
 
 
 class AdvisedEdits:
-    """Those for one application. Even a change of its code replaces containers."""
+    """The changes advised for one application, and the data that making them would lose.
+
+    Even a change of its code replaces containers.
+    """
 
     def __init__(self, application: ContainerGroup) -> None:
         self._application = application
@@ -37,13 +40,13 @@ class AdvisedEdits:
         self._original = None
 
     def note(self) -> None:
-        """Count a change that a test advises although it may pass."""
+        """Note that a test has advised a change, which it may do even if it passes."""
         self.has_any = True
 
     def suggest_volumes(
         self, folders: Sequence[ServiceFolder], *, hosts: Collection[str] = ()
     ) -> Remedy:
-        """Return the remedy of `volume_remedy.py`, and include its folders in the steps."""
+        """Return the remedy that gives folders a volume, and remember to save their files."""
         self.note()
         remedy = suggest_volumes(folders, self.original, hosts=hosts)
         carried = (step for step in remedy.steps if isinstance(step, CarryFolder))
@@ -51,7 +54,7 @@ class AdvisedEdits:
         return remedy
 
     def find_unsaved(self) -> UnsavedData:
-        """Return what the changes would lose."""
+        """Return the user's data that the advised changes would lose."""
         return self.original.find_unsaved(self._folders, self._surveys.values())
 
     def with_steps(self, advice: Iterable[Advice], surveys: Iterable[StoreSurvey]) -> list[Advice]:

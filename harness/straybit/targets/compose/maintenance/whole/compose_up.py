@@ -147,7 +147,7 @@ class WholeUp(ApplicationChange):
 
 
 class WholeDownAndUp(WholeUp):
-    """`down` and `up`, with the images and settings that the compose files have now."""
+    """`down` and `up` of a whole copy, with the compose files' current images and settings."""
 
     def __init__(self, system: ComposeSystem, fault: str) -> None:
         version = system.require_copy(fault).next_version
@@ -162,7 +162,7 @@ class WholeDownAndUp(WholeUp):
 
 
 class WholeUpdate(WholeUp):
-    """`up` alone, which only replaces the containers that differ in another `version`."""
+    """An update by `up` alone, which replaces only the containers that differ in `version`."""
 
     def __init__(self, system: ComposeSystem, fault: str, version: CopyVersion) -> None:
         changes = system.require_copy(fault).next_up.changes
@@ -172,14 +172,20 @@ class WholeUpdate(WholeUp):
         super().__init__(system, fault, version, replaced)
 
     def _replace_containers(self) -> None:
-        """A copy lacks some settings, such as ports, so a label stands in for their change."""
+        """Replace the containers that the update changes.
+
+        A copy lacks some settings, such as ports, so a label stands in for their change.
+        """
         self._compose.relabel([name for name in self._changed if name in self._copy.with_jobs])
         with self._compose.stopping(self._replaced):
             self._compose.create()
         self._note_stops()
 
     def start(self) -> str:
-        """A job that nothing waits for may still be the migration."""
+        """Run `up`, and return its error or that of a failed job, or an empty string.
+
+        A job that nothing waits for may still be the migration.
+        """
         if not super().start():
             with self._explaining():
                 self._error = next(self._compose.describe_failed_jobs(), "")
