@@ -58,7 +58,10 @@ def export_evidence(
 
 
 def hold_back_remedies(failure: BaseException) -> None:
-    """Leave a failure's changes to the compose files, and the steps, to the short answer."""
+    """Replace a failure's remedies for the compose files by a pointer to the short answer.
+
+    The steps that save the data are left out, too.
+    """
     if isinstance(failure, TrialFailed) and failure.advice:
         failure.reword_advice(*map(_in_defect, _without_steps(failure.advice_parts)))
 

@@ -34,7 +34,7 @@ def may_try_fix(config: pytest.Config) -> bool:
 
 
 class Failures:
-    """A plugin."""
+    """A plugin that passes the unmasked evidence of failed tests to the controller."""
 
     def __init__(self, config: pytest.Config) -> None:
         self._is_worker = hasattr(config, "workerinput")

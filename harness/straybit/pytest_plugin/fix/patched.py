@@ -20,7 +20,7 @@ from straybit.targets.compose.maintenance.whole.fix_steps import ApplyFix
 from straybit.targets.compose.system.system import ComposeSystem
 
 _ORDINARY_EVENTS = frozenset({"Reboot", "OrderlyReboot", "DownAndUp"})
-"""A copy that has come through these without harm is still the fixed application."""
+"""The faults after which an unharmed copy still counts as the fixed application."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -39,7 +39,7 @@ class _Hooks:
         self._folder = folder
         self._plan = folder.read_plan()
         self._move: Move | None = None
-        """The latest one that has a result."""
+        """The latest result of applying the fix to a copy."""
         config.stash[PATCH] = self._plan.patch
 
     @pytest.hookimpl(tryfirst=True)  # before pytest's own, which runs the test for the last time
@@ -90,7 +90,10 @@ def _system_of(item: pytest.Item) -> tuple[Trials, ComposeSystem]:
 
 
 def _keep_unharmed_copy(trials: Trials, system: ComposeSystem) -> None:
-    """The pool still checks the copy before it hands it to the next test."""
+    """Let the next test reuse a copy that has only had ordinary events, such as a reboot.
+
+    The pool still checks the copy before it hands it to the next test.
+    """
     own = (trial for trial in trials.made if trial not in trials.asides)
     kinds = {period.kind for trial in own for period in trial.history.faults}
     copy = system.require_copy("A fix")

@@ -14,7 +14,7 @@ from straybit.journal.unsaved import UnsavedData
 from straybit.targets.compose.containers.next_up import PatchedFiles
 
 OPTION = "--straybit-patched"
-"""The option of the second run that names the folder."""
+"""The option of the second run that names the plan's folder."""
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):

@@ -33,7 +33,7 @@ from straybit.targets.compose.patching.offer import Offer, prepare_offer, remove
 
 RUNS_OF_A_RACE = 3
 _RACES = frozenset({CauseKind.STARTS_TOO_EARLY, CauseKind.STARTS_BEFORE_OWNER})
-"""A test that has failed for one of these may pass by luck."""
+"""The causes that are races. A test that has failed for one of them may pass by luck."""
 
 
 class Proposal:
@@ -46,7 +46,7 @@ class Proposal:
             _unmask(test, self._evidence) for test in tests if test.id in self._evidence
         ]
         self.fix = find_fix(self._failed)
-        """It is empty if no remedy changes a compose file."""
+        """The changes that the failures call for. It is empty if none changes a compose file."""
 
     def try_out(self) -> TriedFix:
         """Try the fix, and save its files if it is offered. Ctrl-C ends that without a verdict."""
@@ -108,7 +108,7 @@ class Proposal:
 
 
 def _read_evidence(config: pytest.Config, tests: Sequence[SuiteTest]) -> dict[str, FixEvidence]:
-    """Return that of the failed tests, for the first application that has a change to make."""
+    """Return the failed tests' evidence, for the first application with a change to make."""
     exported = config.stash[EVIDENCE]
     failed = [test.id for test in tests if test.status == FAILED and test.id in exported]
     evidence = {test: msgspec.convert(exported[test], FixEvidence) for test in failed}
@@ -143,7 +143,10 @@ def _write_files(offer: Offer, folder: Path) -> Iterator[tuple[str, str]]:
 
 
 def _choose_move(second: SecondRun) -> Move:
-    """Harm to any copy counts. Without a move, the first test has the reason."""
+    """Return the worst result that the fix has had on any copy.
+
+    If there is none, the reason for the missing verdict is that of the first test.
+    """
     if second.moves:
         return min(second.moves, key=lambda move: list(MoveResult).index(move.result))
     reasons = (test.reason for test in second.tests if test.reason)
@@ -153,7 +156,10 @@ def _choose_move(second: SecondRun) -> Move:
 def _judge(
     id: str, test: SuiteTest | None, causes: Sequence[Explanation], runs: int
 ) -> RepeatedTest:
-    """Causes are compared by their kinds, since the rest of the second run's is masked."""
+    """Return how a failed test has fared in the second run, with the fix.
+
+    Causes are compared by their kinds, since the rest of the second run's is masked.
+    """
     if test is None or test.status == NOT_RUN:
         return RepeatedTest(id=id, status=NOT_RUN, runs=runs, reason="it has not run again.")
     if test.status != FAILED:

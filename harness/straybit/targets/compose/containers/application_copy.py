@@ -97,7 +97,7 @@ class ApplicationCopy(Application):
         self.next_version = next_version
         self.next_up = next_up
         self.lacks_patch = original.update.patch is not None
-        """Whether straybit's own fix is still to be applied to it."""
+        """Whether straybit's own fix has yet to be applied to this copy."""
         self._ports = ports
         self.use(first_version)
         self._variables = variables

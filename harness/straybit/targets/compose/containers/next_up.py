@@ -13,7 +13,10 @@ MAX_NAMED_SETTINGS = 4
 
 @dataclass(frozen=True, kw_only=True)
 class PatchedFiles:
-    """straybit's own fix of some `services`. `paths` pairs each changed file with its new one."""
+    """The compose files after straybit's own fix of some `services`.
+
+    `paths` pairs each changed file with its new version.
+    """
 
     paths: tuple[tuple[str, str], ...]
     services: tuple[str, ...]
@@ -26,7 +29,7 @@ class UpdateChoice:
     images: Mapping[str, str] = field(default_factory=dict)
     revision: str = ""
     patch: PatchedFiles | None = None
-    """The files to take for the user's own."""
+    """The patched compose files, which the update reads in place of the user's own."""
 
     @classmethod
     def parse(cls, images: str, revision: str) -> UpdateChoice:

@@ -69,7 +69,7 @@ class Visitor(Containers):
         return self._shells.run(VISITOR, replace(command, shell="bash"))
 
     def close(self) -> None:
-        """End the visitor's shells."""
+        """End the visitor's replayers and shells."""
         for replayer in self._replayers:
             replayer.close()
         self._shells.close()

@@ -113,7 +113,7 @@ class Original:
     def with_jobs(
         self, services: Collection[str], model: Model, *, among: Collection[str]
     ) -> list[str]:
-        """Add those that `up` would run again: the finished ones, and all that these depend on."""
+        """Return these services, with the finished jobs and dependencies that `up` would run."""
         settings = model["services"]
         stopped = (name for name, one in self.containers.items() if one.state.status == "exited")
         finished = (

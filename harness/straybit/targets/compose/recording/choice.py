@@ -17,7 +17,10 @@ from straybit_faults.visit.records import SECTIONS, Visit
 
 MAX_CANDIDATES = 12
 LATER_PATIENCE_S = 4.0
-"""Only the first candidate that writes gets the whole time for that to show."""
+"""How long a later candidate's write may take to show.
+
+Only the first candidate that writes gets the whole time.
+"""
 
 _HEAD = """\
 # A visit that `straybit record` has learned. You can edit it, and check it with `straybit prove`.
@@ -31,7 +34,7 @@ _FLAWS_BY_PROGRESS = (
 
 @dataclass(frozen=True)
 class Attempt:
-    """A candidate, with its proof or the reason why it has none."""
+    """A candidate for a visit, with its proof or the reason why it has none."""
 
     candidate: Candidate
     result: Proof | ProofError
@@ -68,7 +71,10 @@ def choose(
 
 
 def _attempt(candidate: Candidate, server: Address, path: Path, patience_s: float) -> Attempt:
-    """The proof tells whether a visit is an edit, and which of its other pages are steady."""
+    """Try to prove a candidate, and adjust it to what the proof shows.
+
+    The proof tells whether a visit is an edit, and which of its other pages are steady.
+    """
     visit, (host, port) = candidate.visit, server
     values = {secret.variable: secret.value for secret in candidate.secrets}
     try:

@@ -30,7 +30,9 @@ def run_command(
     environment: Mapping[str, str],
     original_ports: Collection[int],
 ) -> int:
-    """Return the exit code of a command. Raises RecordingError and OSError.
+    """Run a command through the recording proxy, and return its exit code.
+
+    Raises RecordingError and OSError.
 
     `original_ports` are those on which the original answers now.
     """

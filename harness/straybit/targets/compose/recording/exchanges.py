@@ -15,7 +15,7 @@ _SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS", "PROPFIND", "REPORT", "SEAR
 
 
 class RecordingError(UserError):
-    """A visit cannot be recorded, or nothing can be learned from it."""
+    """Raised when a visit cannot be recorded, or nothing can be learned from it."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -45,18 +45,18 @@ class Exchange:
 
     @property
     def may_change_data(self) -> bool:
-        """Whether its method is not safe, in the sense of RFC 9110."""
+        """Whether the request's method is not safe, in the sense of RFC 9110."""
         return self.method not in _SAFE_METHODS
 
     @property
     def is_script(self) -> bool:
-        """Whether the browser has loaded it as a program."""
+        """Whether the reply is JavaScript that the browser has loaded."""
         is_typed = "javascript" in self.reply_header("content-type")
         return is_typed and not self.may_change_data
 
     @property
     def is_asset(self) -> bool:
-        """Whether it is a script, a style, an image or a font."""
+        """Whether the reply is a script, a style, an image or a font."""
         return self.is_script or bool(_ASSET_TYPE.search(self.reply_header("content-type")))
 
     @cached_property
@@ -69,11 +69,11 @@ class Exchange:
         return next((value for key, value in self.reply_headers if key == name), "")
 
     def precedes(self, other: Exchange) -> bool:
-        """Return whether its reply had begun when the other request was sent."""
+        """Return whether this reply had begun when the `other` request was sent."""
         return self.answered < other.began
 
     def describe(self) -> str:
-        """Return the method and the path. A query may have secrets."""
+        """Return the request's method and path, without the query, which may have secrets."""
         return f"{self.method} {self.path}"
 
 
@@ -94,13 +94,13 @@ class Refusal:
     obstacle: Obstacle
 
     def describe(self) -> str:
-        """Return a sentence."""
+        """Return a sentence on the refused request, and the reason."""
         return f"Refused a request to {self.host}: {self.obstacle.value}."
 
 
 @dataclass(frozen=True)
 class Recording:
-    """The `exchanges` are in the order of their requests."""
+    """The `exchanges` of a recorded visit in the order of their requests, and its `refusals`."""
 
     exchanges: Sequence[Exchange]
     refusals: Sequence[Refusal] = ()

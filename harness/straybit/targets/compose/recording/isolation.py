@@ -28,7 +28,7 @@ _IFF_UP = 1
 def start_isolated(
     command: Sequence[str], ports: Collection[int], environment: Mapping[str, str]
 ) -> tuple[subprocess.Popen[bytes], list[socket.socket]] | None:
-    """Return the process, and the sockets of its `ports`.
+    """Start a command in a network of its own, and return it with the sockets of its `ports`.
 
     Return None if this system allows no such network. The command has not run then.
     """

@@ -1,4 +1,4 @@
-"""A copy that is only used, and gets no fault."""
+"""Start a copy that is only used, and gets no fault."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ from straybit.targets.compose.recording.exchanges import Exchange, Obstacle, Rec
 T = TypeVar("T")
 
 MAX_BODY_BYTES = 16 * 2**20
-"""A larger request is refused, and only this much of a reply is recorded."""
+"""The largest body of a request, and how much of a reply is recorded."""
 MAX_RECORDED_BYTES = 512 * 2**20
 
 _HTTP_PORT = 80
@@ -49,7 +49,7 @@ _NOT_SENT = _OF_ONE_HOP | {
 }
 _NOT_RETURNED = _OF_ONE_HOP | {"content-encoding", "content-length", "alt-svc"}
 _SILENT = logging.Logger(__name__, logging.CRITICAL + 1)
-"""aiohttp would log the bytes of a request that it cannot parse."""
+"""A logger that prints nothing, since aiohttp would log a request that it cannot parse."""
 
 _PAGE = """<!doctype html><meta charset="utf-8"><title>straybit record</title>
 <body style="font: 18px/1.5 sans-serif; max-width: 40em; margin: 3em auto">{}"""
@@ -62,7 +62,7 @@ _NO_BROWSER = """<h1>This address is for scripts</h1>
 
 
 class RecordingProxy:
-    """Serves in a thread of its own, until `close`.
+    """An HTTP proxy that records its exchanges, and serves in its own thread until `close`.
 
     `ports` has the copy's address for each port of the original.
     `names` are the host names of the original, besides those of the loopback.
@@ -98,7 +98,7 @@ class RecordingProxy:
 
     @property
     def address(self) -> str:
-        """Its host and port."""
+        """The proxy's own host and port."""
         return f"{HOST}:{self.port}"
 
     @property
@@ -123,7 +123,10 @@ class RecordingProxy:
         return address
 
     def recording(self) -> Recording:
-        """Return what it has seen so far. After `close`, that includes replies that never end."""
+        """Return the exchanges and refusals so far.
+
+        After `close`, they include the replies that never end.
+        """
         exchanges = sorted(self._exchanges, key=lambda exchange: exchange.began)
         return Recording(exchanges, tuple(self._refusals))
 
@@ -191,7 +194,10 @@ class RecordingProxy:
         return port in self.ports and (name in self._names or name.endswith(".localhost"))
 
     def _refuse_tunnel(self, host: str) -> web.Response:
-        """A browser asks for tunnels to its maker all the time, so those are not noted."""
+        """Refuse a CONNECT request, and note that only if it is for the application.
+
+        A browser asks for tunnels to its maker all the time.
+        """
         url = urlsplit(f"//{host}")
         name, port = url.hostname or "", url.port or _HTTPS_PORT
         is_tls = port % 1000 == _HTTPS_PORT
@@ -257,7 +263,10 @@ class RecordingProxy:
 
 
 async def _open_client() -> aiohttp.ClientSession:
-    """It adds nothing to a request. A new connection for each never meets one that is closing."""
+    """Return an HTTP client that adds nothing to a request.
+
+    It opens a new connection for each, and so never meets one that is closing.
+    """
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(force_close=True, limit=0),
         cookie_jar=aiohttp.DummyCookieJar(),
@@ -279,7 +288,7 @@ def _headers_for_copy(request: web.BaseRequest) -> dict[str, str]:
 
 
 async def _read_body(request: web.BaseRequest) -> bytes:
-    """Stop reading once it is beyond the limit."""
+    """Read a request's body, and stop once it is longer than `MAX_BODY_BYTES`."""
     if request.headers.get("Expect", "").lower() == "100-continue" and request.transport:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
     body = bytearray()

@@ -43,7 +43,9 @@ _WELCOME = """<h1>straybit is recording</h1>
 
 @dataclass(frozen=True, kw_only=True)
 class Recorder:
-    """Works on copies of an `application`. Methods raise BackendError and TargetError.
+    """Records a visit on one copy of an `application`, and proves it on another.
+
+    Methods raise BackendError and TargetError.
 
     `word` is what the user is asked to save.
     `names` are the application's host names, besides localhost.
@@ -57,7 +59,10 @@ class Recorder:
     say: Say
 
     def record(self, visit: Callable[[RecordingProxy, Sequence[str]], None]) -> Recording:
-        """Return what happens during `visit`, which gets the proxy and the addresses to use."""
+        """Start a copy, and return the recording of `visit` on it.
+
+        `visit` gets the proxy and the addresses to use.
+        """
         if not self.description.copy:
             raise RecordingError("A visit needs a copy. Remove `copy: false` from the description.")
         if not first_ports(self.application.model):
@@ -103,7 +108,7 @@ class Recorder:
             )
 
     def prove(self, candidates: Iterable[Candidate], path: Path) -> Attempt:
-        """Return the result of `choose` on a new copy."""
+        """Try the candidates on a new copy, and return the attempt that `choose` picks."""
         with self._start_copy(lambda _: None) as services:
             return choose(candidates, lead_to_copy(services), path=path)
 

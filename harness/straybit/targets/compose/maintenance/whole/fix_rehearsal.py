@@ -18,14 +18,20 @@ from straybit.report.console.failure import describe_finding
 from straybit.targets.compose.maintenance.whole.fix_steps import ApplyFix
 
 BUDGETS_TO_RECOVER = 3
-"""The user applies a fix once, so it may take longer than the recovery from a fault."""
+"""How many recovery budgets the application gets after the fix.
+
+The user applies a fix once, so it may take longer than the recovery from a fault.
+"""
 
 _LOSSES = frozenset({Risk.LOST_OLD_DATA, Risk.LOST_WRITES, Risk.WRONG_DATA, Risk.SPREAD})
 _OUTAGES = frozenset({Risk.NO_RECOVERY, Risk.CRASH})
 
 
 def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValue], Trial]) -> Move:
-    """Return the result, which is no part of the test's own. Raises InvalidTrial without one."""
+    """Apply a fix to a copy in a trial, and return what that has done to the data.
+
+    The trial is no part of the test's own result. Raises InvalidTrial if it has no verdict.
+    """
     _require_whole_copy(fault)
     trial = new_trial(fault)
     try:
@@ -50,7 +56,10 @@ def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValu
 
 
 def _require_whole_copy(fault: ApplyFix) -> None:
-    """A user may accept an empty copy for tests, but that shows nothing about the data."""
+    """Raise InvalidTrial unless the copy has all the data that the fix could lose.
+
+    A user may accept an empty copy for tests, but that shows nothing about the data.
+    """
     copy = fault.system.require_copy(repr(fault))
     if not copy.has_data:
         raise InvalidTrial("the copy has started without your data")

@@ -1,4 +1,4 @@
-"""The patch of a fix and the commands of its script, on a copy instead of the user's project."""
+"""Run a fix's patch and the commands of its script on a copy, instead of the user's project."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ _NAME = "The fix"
 
 @dataclass(frozen=True, repr=False)
 class ApplyFix:
-    """A fault for the copy of a `PatchedCompose`. `unsaved` describes the user's own containers."""
+    """A fault that applies a fix to the copy of a `PatchedCompose`.
+
+    `unsaved` describes the user's own containers.
+    """
 
     system: ComposeSystem
     fix: Fix
@@ -47,13 +50,16 @@ class ApplyFix:
         return "ApplyFix()"
 
     def bind(self, _: Site) -> list[Fault]:
-        """Return its effects. Raises InvalidTrial if the copy cannot have them."""
+        """Return the fault that runs the fix's steps. Raises InvalidTrial if the copy can't."""
         steps = _FixSteps(self.system, self.fix, self.unsaved)
         return [ApplicationOutage(self, steps, "the patch and its steps", is_race=True)]
 
 
 class _FixSteps(WholeUp):
-    """As for the user, only the services of the fix get new containers."""
+    """Runs the commands of a fix's script on a copy.
+
+    As for the user, only the services of the fix get new containers.
+    """
 
     def __init__(self, system: ComposeSystem, fix: Fix, unsaved: UnsavedData) -> None:
         copy = system.require_copy(_NAME)
@@ -83,7 +89,11 @@ class _FixSteps(WholeUp):
 
     @override
     def _replace_containers(self) -> None:
-        """A copy has an adopted volume under its new name already, so a label stands in."""
+        """Run the fix's steps that save the files, replace the containers, and restore the files.
+
+        A copy has an adopted volume under its new name already, so a label stands in for that
+        change.
+        """
         self._copy.begin_with_next(self._changed)
         self._compose.relabel(self._replaced)
         self._override.write_text(self._copy.adjustments)
@@ -108,7 +118,10 @@ class _FixSteps(WholeUp):
         return self._error
 
     def _run(self, stage: Stage) -> None:
-        """The saved files go into the copy's own folder, and are removed with it."""
+        """Run the commands of one stage of the fix's script.
+
+        The saved files go into the copy's own folder, and are removed with it.
+        """
         folder = shlex.quote(str(self._copy.file.parent))
         for number, command in enumerate(self._commands, 1):
             if command.stage is stage:
@@ -128,7 +141,7 @@ def _pair_containers(copy: ApplicationCopy, names: Mapping[str, str]) -> dict[st
 
 
 def _require_container(service: str, original: UnsavedData, copy: UnsavedData) -> None:
-    """The steps are only tried if the copy has every container that has anything to lose."""
+    """Raise InvalidTrial unless the copy has each of a service's containers that is at risk."""
     at_risk = {one.name for one in original.containers_of(service) if one.is_running}
     at_risk.update(one.container for one in original.paths if one.service == service)
     if len(copy.containers_of(service)) < len(at_risk):

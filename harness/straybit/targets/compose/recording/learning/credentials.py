@@ -13,7 +13,10 @@ from straybit.targets.compose.recording.exchanges import Exchange, RecordingErro
 from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of
 
 MIN_DISTINCT_LENGTH = 8
-"""A shorter password may be an ordinary word elsewhere."""
+"""The shortest password that is searched for inside other values.
+
+A shorter one may be an ordinary word elsewhere.
+"""
 
 _PASSWORD_NAME = re.compile(r"pass(word|wd|phrase)|(?<![a-z])(pass|pwd|pw|pin)(?![a-z])", re.I)
 _PASSWORD_INPUT = re.compile(r"""<input\b[^<>]{0,500}?type=["']?password[^<>]*>""", re.I)
@@ -86,7 +89,7 @@ class Variables:
     def __init__(self, available: Mapping[str, str]) -> None:
         self._available = available
         self.secrets: dict[str, Secret] = {}
-        """Each by its value."""
+        """The secrets of the visit, by their values."""
 
     def name(self, value: str, kind: str, origin: str) -> str:
         """Return the name of the variable for a secret of a kind, such as `PASSWORD`."""
@@ -118,7 +121,7 @@ def basic_login(exchange: Exchange) -> str:
 
 
 def is_token(one: Field) -> bool:
-    """Return whether a value seems to prove who sends the request."""
+    """Return whether a field's value seems to be a token, which proves who sends the request."""
     if one.place in (Place.PATH, Place.FILE, Place.FILE_NAME) or one.value in _SWITCHES:
         return False
     if one.name == "authorization" or (is_secret_name(one.name) and not one.value.isspace()):

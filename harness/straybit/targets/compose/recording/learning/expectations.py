@@ -37,7 +37,10 @@ def expect_like(exchange: Exchange, sent: Mapping[str, str], new_words: Iterable
 
 
 def _generalize(path: str, new_words: Iterable[str]) -> str:
-    """An address may have a word in another case, and with other characters for its spaces."""
+    """Return a pattern for a path, with `*` for each segment that has a digit or a new word.
+
+    An address may have a word in another case, and with other characters for its spaces.
+    """
     letters = [_letters_of(word) for word in new_words]
     segments = []
     for segment in (path or "/").split("/"):

@@ -29,7 +29,7 @@ _NEVER_KEPT = re.compile(
     r"|upgrade-insecure-requests|purpose|trace(parent|state)|sentry-trace|baggage"
 )
 CONTEXT_HEADERS = frozenset({"accept", "origin", "referer"})
-"""A browser sends these with every request, and few applications need them."""
+"""The headers that a browser sends with every request, and that few applications need."""
 
 
 class Place(Enum):
@@ -59,13 +59,13 @@ class Field:
 
     @property
     def last_word(self) -> str:
-        """The last word of its name in lower case, such as `title` of `issue[title]`."""
+        """The last word of the field's name in lower case, such as `title` of `issue[title]`."""
         words = re.findall(r"[A-Z]?[a-z]+|[A-Z]+", self.name)
         return words[-1].lower() if words else ""
 
 
 Translate = Callable[[Field], str]
-"""Returns the template for the value of a field."""
+"""A function that returns the template for the value of a field."""
 
 
 def fields_of(exchange: Exchange) -> list[Field]:
@@ -89,7 +89,10 @@ def cookies_of(exchange: Exchange) -> Iterator[Field]:
 
 
 def rewrite(exchange: Exchange, translate: Translate, *, target: str = "") -> Request:
-    """Return a request without its cookies. `target` is a template for its whole path and query."""
+    """Turn a recorded request into one of a visit, with templates and without cookies.
+
+    `target` is a template for its whole path and query.
+    """
     body, content_type = _rewrite_body(exchange, translate)
     headers = dict(_rewrite_headers(exchange, translate))
     if content_type:
@@ -124,7 +127,7 @@ def _rewrite_path(path: str, translate: Translate, before: str = "") -> str:
 
 
 def _escaped(template: str) -> str:
-    """Escape the text around the placeholders for an address."""
+    """Percent-encode the text around the placeholders of a template, for use in a URL."""
     parts = _PLACEHOLDER.split(template)
     texts = (part.replace("$$", "$").replace("{{{{", "{{") for part in parts[::2])
     parts[::2] = [quote(text, safe=":,") for text in texts]
@@ -142,7 +145,7 @@ def _rewrite_headers(exchange: Exchange, translate: Translate) -> Iterator[tuple
 
 
 def _rewrite_body(exchange: Exchange, translate: Translate) -> tuple[dict[str, Any], str]:
-    """Return the keys of the body, and its type unless those imply it."""
+    """Return the visit's keys for a request's body, and its type unless those keys imply it."""
     content_type, body = exchange.headers.get("content-type", ""), exchange.body
     if not body:
         return {}, ""

@@ -23,7 +23,7 @@ MAX_MARKS = 3
 MAX_READS = 4
 MAX_LISTED = 3
 MAX_BODY_BYTES = 256 * 1024
-"""A request goes into the visit's file, and is sent thousands of times."""
+"""The largest body of a request: it goes into the visit's file, and is sent thousands of times."""
 
 _STYLES = (
     Style(is_thorough=False, renames=True),
@@ -53,7 +53,7 @@ class Candidate:
 def learn(
     recording: Recording, *, suggested: str = "", variables: Mapping[str, str] = {}
 ) -> Iterator[Candidate]:
-    """Yield at least one candidate, or raise RecordingError.
+    """Yield the candidates for a recording's visit, or raise RecordingError if there is none.
 
     `suggested` is a word that the user was asked to save. `variables` are the user's own.
     """
@@ -111,7 +111,10 @@ def _choose_reads(story: Story) -> list[Exchange]:
 
 
 def _rank(story: Story, read: Exchange, visit: Visit) -> tuple[int, ...]:
-    """Prefer a read after all steps of the write, which asks for one id, and costs little."""
+    """Return a sort key for a candidate's read, which puts the best first.
+
+    The best comes after all steps of the write, asks for one id, and costs little.
+    """
     return (
         -len(story.writes_before(read, is_thorough=False)),
         not _asks_for_one(visit),

@@ -19,7 +19,7 @@ MIN_WORD_LENGTH = 4
 
 _PHRASE = re.compile(r"[^\W\d_][\w ,!?'-]{1,200}\.?")
 _WORD = re.compile(r"(?<![\w<\\/])[^\W\d_][^\W_]{3,}(?![\w=]|\\?\"?:)")
-"""The names of tags, attributes and properties inside a text are left out."""
+"""Matches a word in a text, apart from the names of tags, attributes and properties."""
 _NAMING = frozenset({"title", "name", "slug", "subject", "key", "label", "filename", "identifier"})
 _TYPED = _NAMING | {
     *("", "body", "text", "content", "message", "summary", "description", "comment", "note"),
@@ -36,7 +36,10 @@ class Word:
 
     @property
     def pattern(self) -> str:
-        """Finds it in a value. An ordinary word must be the whole value, or the name of a file."""
+        """A pattern that finds this word in a value.
+
+        An ordinary word must be the whole value, or the name of a file.
+        """
         text = re.escape(self.text)
         if self.is_new:
             return rf"(?<![A-Za-z0-9]){text}(?![A-Za-z0-9])"
@@ -45,7 +48,9 @@ class Word:
 
 @dataclass(frozen=True, kw_only=True)
 class Mark:
-    """What the request `write` has sent in a `field`, and the later replies `shown_by` have.
+    """A text that can stand for the id: a request has sent it, and later replies show it.
+
+    The request `write` has it in a `field`, and `shown_by` has the replies.
 
     A file that is not text has no `word`, and gets the id at its end.
     """
@@ -74,11 +79,11 @@ class Before:
         return "\n".join(one.text for one in self.exchanges if one.is_script)
 
     def is_in_pages(self, text: str) -> bool:
-        """Return whether an address or a reply other than a script has a text."""
+        """Return whether an earlier address or reply, other than a script, has a text."""
         return _has_word(self._pages, text)
 
     def has(self, text: str) -> bool:
-        """Return whether anything has a text."""
+        """Return whether any earlier address, page or script has a text."""
         return self.is_in_pages(text) or _has_word(self._scripts, text)
 
 
@@ -160,7 +165,10 @@ def stem_of(filename: str) -> str:
 
 
 def _rank(mark: Mark, before: Before, suggested: str) -> tuple[int, ...]:
-    """The content of a file is worth more than its name, and the last thing saved is the goal."""
+    """Return a sort key that is highest for the mark most likely to be the saved text.
+
+    The content of a file is worth more than its name, and the last thing saved is the goal.
+    """
     field, text = mark.field, mark.word.text if mark.word else ""
     return (
         field.place is Place.FILE and not (text and before.has(text)),

@@ -40,7 +40,7 @@ _ORDINARY_ACCEPT = ("*/*", "text/html", "image/")
 
 @dataclass(frozen=True, kw_only=True)
 class Style:
-    """One way to read a recording.
+    """The choices with which a recording is turned into a candidate for a visit.
 
     A `thorough` visit fetches its tokens for each write, traces every value that it can,
     and keeps the requests and headers that are seldom needed.
@@ -52,7 +52,10 @@ class Style:
 
 
 class Outline:
-    """A candidate, whose last request is `read`. Raises RecordingError."""
+    """Builds the requests of one candidate for a visit, whose last request is `read`.
+
+    Raises RecordingError.
+    """
 
     def __init__(
         self,
@@ -82,11 +85,11 @@ class Outline:
 
     @property
     def exchanges(self) -> set[Exchange]:
-        """The exchanges that it repeats."""
+        """The recorded exchanges that the visit repeats."""
         return {exchange for requests in self._requests.values() for exchange in requests}
 
     def visit(self) -> Visit:
-        """Return the visit."""
+        """Return the visit that these requests make up."""
         write, read = self._list("write"), self._list("read")
         templates = (text for request in (*write, *read) for text in request.sent_templates())
         used = {one.name for text in templates for one in placeholders_in(text)}
@@ -145,7 +148,10 @@ class Outline:
         return self._style.is_thorough or name not in CONTEXT_HEADERS
 
     def _own_cookies(self, section: Section, exchange: Exchange) -> str:
-        """Return the header if the client has made a cookie from a token. The jar has the rest."""
+        """Return a `cookie` header if the client has made a cookie from a token, or else "".
+
+        The replayer's cookie jar has all other cookies.
+        """
         earlier = (one for one in self._story.exchanges if one.precedes(exchange))
         of_server = {name for one in earlier for name in cookies_set_by(one)}
         cookies = list(cookies_of(exchange))
@@ -163,7 +169,10 @@ class Outline:
         return f"{literal(user)}:{self._secret(password, 'PASSWORD', f'the password of {user}')}"
 
     def _own_basic_auth(self, login: str, origin: str) -> str:
-        """Only some requests have it, such as one that fetches a token."""
+        """Return the template for a basic login that only some requests have.
+
+        One example is a request that fetches a token.
+        """
         if self._story.shared_login:
             return ""
         return self._secret(login, "LOGIN", f"USER:PASSWORD of {origin}", "|base64")
@@ -210,7 +219,11 @@ class Outline:
         return placeholder(known)
 
     def _section_for(self, user: Section, source: Source) -> Section:
-        """A token belongs to a session, so a read cannot use that of a write. An id is its own."""
+        """Return the section of the visit that must fetch a value for the section `user`.
+
+        A token belongs to a session, so a read cannot use that of a write. An id is the write's
+        own.
+        """
         story, exchange = self._story, source.exchange
         if user in ("login", "pages") or story.is_of_login(exchange):
             return "login"
@@ -225,7 +238,7 @@ class Outline:
 
 
 def _is_worth_hiding(field: Field) -> bool:
-    """A field such as `session_name` has no secret."""
+    """Return whether a token's value is a secret, which that of `session_name` is not."""
     is_named = is_secret_name(field.name) or field.place in (Place.HEADER, Place.COOKIE)
     return is_named or looks_random(field.value)
 
@@ -240,7 +253,10 @@ def _name_for(field: Field) -> str:
 
 
 def _substitute(value: str, templates: Mapping[str, str]) -> str:
-    """Return a template for a value. `templates` has the one for the matches of each pattern."""
+    """Return a value as a template, with a template in place of each pattern's matches.
+
+    `templates` has them by pattern.
+    """
     if not templates:
         return literal(value)
     patterns = sorted(templates, key=len, reverse=True)

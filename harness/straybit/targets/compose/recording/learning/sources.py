@@ -33,7 +33,10 @@ class Source:
 
 
 class Sources:
-    """Unless it `is_thorough`, it takes the ids of things that were already there for constants."""
+    """Finds the earlier reply from which a request's value comes.
+
+    Unless it `is_thorough`, it takes the ids of things that were already there for constants.
+    """
 
     def __init__(self, story: Story, words: NewWords, *, is_thorough: bool) -> None:
         self._story = story
@@ -41,7 +44,7 @@ class Sources:
         self._is_thorough = is_thorough
 
     def find_value(self, request: Exchange, field: Field) -> Source | None:
-        """Return the source of a value that may differ next time."""
+        """Return the reply from which a field's value comes, if that may differ next time."""
         if not field.value or len(field.value) > MAX_VALUE_LENGTH:
             return None
         is_in_header = field.place in (Place.HEADER, Place.COOKIE)
@@ -75,7 +78,10 @@ class Sources:
         return [one for one in self._story.usable if one.precedes(request)]
 
     def _candidates(self, request: Exchange, field: Field) -> Iterable[Exchange]:
-        """A login may renew a token, and only the first reply with an id has surely made it."""
+        """Return the earlier exchanges that may be the source of a value, the likeliest first.
+
+        A login may renew a token, and only the first reply with an id has surely made it.
+        """
         story, earlier = self._story, self._earlier(request)
         if is_token(field):
             if self._is_thorough:

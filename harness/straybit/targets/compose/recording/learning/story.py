@@ -45,7 +45,7 @@ class NewWords:
 
     @property
     def texts(self) -> dict[str, str]:
-        """The recorded text of each."""
+        """The recorded text of each word, by its name."""
         return {name: word.text for name, word in self.words.items()}
 
     def patterns_for(self, field: Field) -> dict[str, str]:
@@ -57,23 +57,32 @@ class NewWords:
         }
 
     def sent_by(self, exchange: Exchange) -> dict[str, str]:
-        """Return the recorded text of each that a request has, except for ordinary words."""
+        """Return the recorded text of each new word that a request has sent, by its name.
+
+        Ordinary words are left out.
+        """
         sent = {one for field in fields_of(exchange) for one in self.patterns_for(field).values()}
         new = ((name, word) for name, word in self.words.items() if word.is_new)
         return {name: word.text for name, word in new if placeholder(name) in sent}
 
     def occur_in(self, exchange: Exchange) -> bool:
-        """Return whether a request has sent any of them."""
+        """Return whether a request has sent any of these words."""
         return any(map(self.patterns_for, fields_of(exchange)))
 
 
 def _may_have(field: Field, word: Word) -> bool:
-    """An ordinary word in a path is a route, unless it is the name of a file."""
+    """Return whether a word in a field can be the one that the user has typed.
+
+    An ordinary word in a path is a route, unless it is the name of a file.
+    """
     return word.is_new or field.place is not Place.PATH or field.value != word.text
 
 
 class Story:
-    """The `exchanges` with the server that has got the `mark`."""
+    """Tells the login, the write and the other parts of a recording apart.
+
+    `exchanges` are those with the server that has got the `mark`.
+    """
 
     def __init__(self, exchanges: Sequence[Exchange], mark: Mark, passwords: Passwords) -> None:
         self.exchanges = exchanges
@@ -165,7 +174,7 @@ class Story:
         return any(map(finder.find_value, fields))
 
     def may_be_new_id(self, field: Field) -> bool:
-        """Return whether the server may have made a value for the write."""
+        """Return whether a field's value may be an id that the server has made for the write."""
         value = field.value
         if field.place is Place.COOKIE or " " in value or not value:
             return False
@@ -238,7 +247,10 @@ class Story:
 
 
 def _is_plain_page(exchange: Exchange) -> bool:
-    """Opening a form may make a draft, and a query may have a token or a time."""
+    """Return whether an exchange is a page that is safe to request again and again.
+
+    Opening a form may make a draft, and a query may have a token or a time.
+    """
     is_shown = exchange.headers.get("sec-fetch-dest", "document") == "document"
     is_success = exchange.method == "GET" and exchange.status == 200
     has_values = any(is_token(one) for one in fields_of(exchange) if one.place is Place.QUERY)

@@ -19,7 +19,10 @@ from straybit_faults.visit.replies import Reply, take_value
 from straybit_faults.visit.templates import literal
 
 MIN_UNIQUE_LENGTH = 8
-"""A shorter value may be in a reply by chance, so its name must be there, too."""
+"""The shortest value that is surely unique.
+
+A shorter one may be in a reply by chance, so its name must be there, too.
+"""
 MAX_OCCURRENCES = 200
 CONTEXT_LENGTH = 80
 
@@ -110,7 +113,10 @@ class TakeFinder:
         return [preferred, *tokens] if preferred in names else tokens
 
     def _json_paths(self, is_wanted: Callable[[str], bool]) -> list[str]:
-        """The shortest first. A place in a list that grows says nothing."""
+        """Return the paths of the wanted values in a JSON reply, the shortest first.
+
+        Paths through a list that may grow are left out, since a place in it says nothing.
+        """
         try:
             leaves = list(_walk(json.loads(self._reply.text), ()))
         except (ValueError, RecursionError):
