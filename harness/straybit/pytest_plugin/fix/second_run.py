@@ -26,7 +26,10 @@ _PLUGIN = "straybit.pytest_plugin.fix.patched"
 
 @dataclass(frozen=True, kw_only=True)
 class SecondRun:
-    """What the fix has done to each copy, the `tests`, and the `last_line` that pytest printed."""
+    """The results of the second run: what the fix has done to each copy, and the `tests`.
+
+    `last_line` is the last one that pytest printed.
+    """
 
     moves: Sequence[Move]
     tests: Sequence[SuiteTest]
@@ -75,7 +78,10 @@ def _follow(process: subprocess.Popen[bytes], folder: PlanFolder) -> None:
 
 
 def _list_options(config: pytest.Config, folder: PlanFolder) -> Iterator[str]:
-    """Later options win, so the run writes none of the files that the first one has written."""
+    """Yield the options of the second run of pytest.
+
+    Later options win, so that run writes none of the files that the first one has written.
+    """
     yield from list_kept_arguments(config)
     yield from on_command_line(config, *(name for name, _, _ in OPTIONS))
     yield f"--rootdir={config.rootpath}"
