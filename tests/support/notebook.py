@@ -58,6 +58,7 @@ class Notebook(ThreadingHTTPServer):
         self.flaws = set(flaws)
         self.sessions = set()
         self.notes = {}
+        self.flashes = {}
         self.setting = "default"
         self.greeting = "Welcome back"
         self.requests = []
@@ -139,6 +140,7 @@ class Handler(BaseHTTPRequestHandler):
             case "GET", [""]:
                 return 200, app.greeting
             case "POST", ["notes"]:
+                app.flashes[self.headers["Cookie"]] = body.decode()
                 return 201, json.dumps({"id": app.add_note(json.loads(body)["text"])})
             case "POST", ["uploads"]:
                 head = f"Content-Type: {self.headers['Content-Type']}\r\n\r\n".encode()
@@ -149,6 +151,8 @@ class Handler(BaseHTTPRequestHandler):
                 return 200, "\n".join(app.list_notes())
             case "GET", ["notes", number] if app.notes.get(int(number)):
                 return 200, app.notes[int(number)]
+            case "GET", ["flash"]:
+                return 200, app.flashes.get(self.headers["Cookie"], "")
             case "GET", ["search"]:
                 return 200, f"Results for {address.query}"
             case "PUT", ["setting"]:

@@ -7,7 +7,7 @@ import hashlib
 import threading
 import time
 import uuid
-from collections.abc import Coroutine, Mapping
+from collections.abc import Collection, Coroutine, Mapping
 from contextlib import suppress
 from typing import TypeVar
 
@@ -36,6 +36,7 @@ class Replayer:
         self._variables = {f"${name}": value for name, value in variables.items()}
         self._server = via or visit.address
         self._session: Session | None = None
+        self._sent_words: set[str] = set()
         self._logging_in: asyncio.Task[Session] | None = None
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="visit", daemon=True)
@@ -59,8 +60,8 @@ class Replayer:
         return self._run(self._show("read", {**self._new_values(id), **written, ID: id}))
 
     def open_pages(self) -> None:
-        """Send the requests of `pages`."""
-        self._run(self._show("pages", {}))
+        """Send the requests of `pages`. In a list, new writes may displace the old data."""
+        self._run(self._show("pages", {}, newer=() if self._visit.edits else self._sent_words))
 
     def close(self) -> None:
         """Close the connections, and end the thread."""
@@ -86,8 +87,10 @@ class Replayer:
 
     async def _write(self, id: str) -> dict[str, str]:
         session = self._session or await self._renew()
+        values = self._new_values(id)
+        self._sent_words |= {id, values[NAME]}
         try:
-            written, _ = await session.follow("write", self._new_values(id))
+            written, _ = await session.follow("write", values)
         except VisitError as error:
             # Some applications answer 500 to a session that they do not know.
             if self._session is session and not error.stop.is_unreached:
@@ -102,10 +105,12 @@ class Replayer:
         written, _ = await session.follow("write", self._new_values(id))
         return written
 
-    async def _show(self, section: Section, values: Mapping[str, str]) -> str:
+    async def _show(
+        self, section: Section, values: Mapping[str, str], *, newer: Collection[str] = ()
+    ) -> str:
         session = self._session or await self._renew()
         with suppress(KeyError):  # the write was not acknowledged, so a value is unknown
-            _, reply = await session.follow(section, values)
+            _, reply = await session.follow(section, values, newer=newer)
             return reply.text if reply else ""
         return ""
 

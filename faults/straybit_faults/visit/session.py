@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import base64
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 
 import aiohttp
+from msgspec.structs import replace
 from yarl import URL
 
 from straybit_faults.visit.bodies import build_body, build_path
@@ -49,10 +50,11 @@ class Session:
         self._is_anonymous = True
 
     async def follow(
-        self, section: Section, own: Mapping[str, str]
+        self, section: Section, own: Mapping[str, str], *, newer: Collection[str] = ()
     ) -> tuple[dict[str, str], Reply | None]:
         """Send the requests of a section. Return `own` with what they took, and the last reply.
 
+        A reply with one of the words `newer` need not show what it did: they may have displaced it.
         Raises VisitError.
         """
         own, reply = dict(own), None
@@ -67,7 +69,11 @@ class Session:
             except (aiohttp.ClientError, OSError, ValueError) as error:
                 reason = _describe(error, self._visit.address)
                 raise VisitError(Stop(section, index, "connection", reason)) from None
-            if reason := _judge(request, reply, values, own):
+            reason = _judge(request, reply, values, own)
+            if reason and any(word in reply.text for word in newer):
+                lenient = replace(request, expect=replace(request.expect, shows=()))
+                reason = _judge(lenient, reply, values, own)
+            if reason:
                 stop = Stop(section, index, "reply", reason, reply.status, excerpt_of(reply.text))
                 raise VisitError(stop)
         return own, reply

@@ -51,6 +51,7 @@ def test_a_good_visit_is_proved_on_few_connections(text):
         (NOTES.replace("json: id", "json: key"), [], Flaw.REQUEST, "without JSON with key"),
         (NOTES.replace("Welcome", "Go"), [], Flaw.REQUEST, "does not show 'Go back'"),
         (NOTES.replace("notes/{{note}}", "setting"), [], Flaw.UNSEEN, "It shows: default"),
+        (NOTES.replace("notes/{{note}}", "flash"), [], Flaw.UNSEEN, "to a new session"),
         (NOTES.replace("notes/{{note}}", "search?{{ID}}"), [], Flaw.ECHO, "never written"),
         (NOTES, ["hides refusals"], Flaw.HIDDEN_REFUSAL, "even without a login"),
         (LIST, ["pages"], Flaw.PAGED, "only 25 of"),
@@ -60,7 +61,7 @@ def test_a_good_visit_is_proved_on_few_connections(text):
         (LIST, ["loses some"], Flaw.LOST, "The application loses writes without any fault"),
         (NOTES.replace("notes/{{note}}", "notes/1?{{note}}"), [], Flaw.MIXED_UP, "other writes"),
     ],
-    ids=range(12),
+    ids=range(13),
 )
 def test_the_proof_says_where_it_stopped_and_why(text, defects, flaw, words):
     """It tells a mistake in the visit from a defect of the application."""

@@ -158,6 +158,18 @@ def test_the_probe_needs_a_new_login_and_the_old_data(notebook, client_of):
     assert "does not show 'Welcome back'" in probe.find_failure(0)
 
 
+def test_old_data_that_new_writes_push_off_a_page_is_no_harm(notebook, client_of):
+    """A list that is empty is."""
+    notebook.flaws.add("pages")
+    notebook.add_note("Welcome back")
+    client = client_of(NOTES.replace("GET /\n", "GET /notes\n"))
+    written(client, count=25)
+    assert "Welcome back" not in notebook.list_notes()
+    assert VisitProbe(client).find_failure(0) == ""
+    notebook.notes.clear()
+    assert "does not show 'Welcome back'" in VisitProbe(client).find_failure(0)
+
+
 def test_the_program_answers_calls_and_ends_with_its_input(notebook):
     """That is how it runs in the visitor."""
     setup = Setup(parse_visit(NOTES, Path("visit.yaml")).visit, VARIABLES, notebook.url)

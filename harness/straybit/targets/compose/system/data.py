@@ -117,7 +117,7 @@ class ComposeData:
         except TargetError:
             blame_missing_writes(client)
             raise
-        pair.require_no_echo()
+        pair.require_true_reads()
 
     def _add_application(self, store: Store) -> None:
         self._host.writes.learn(store)

@@ -15,9 +15,14 @@ from straybit.chaos.workload.connections.connection import RefusedError
 from straybit.chaos.workload.connections.keys import BatchReader, CountedValues, KeyConnection
 from straybit.chaos.workload.connections.store import OPERATION_TIMEOUT_S
 from straybit.chaos.workload.values import count_values, find_changed_values, value_of
-from straybit.targets.compose.writes.clients import ApplicationClient, RequestError, Written
+from straybit.targets.compose.writes.clients import (
+    ApplicationClient,
+    RequestError,
+    VisitClient,
+    Written,
+)
 from straybit.targets.compose.writes.edits import EditHistory
-from straybit.targets.compose.writes.proof import count_readers, require_no_echo
+from straybit.targets.compose.writes.proof import count_readers, prove, require_no_echo
 
 NEW_SESSION_S = 1.0
 """The age up to which a session is as good as a new one."""
@@ -94,11 +99,18 @@ class VisitorPair(KeyConnection, BatchReader):
             answer = self._look_for(key)
         return value_of(key) if answer is True else None
 
-    def require_no_echo(self) -> None:
-        """Raise TargetError if a read shows an id that nobody has written."""
+    def require_true_reads(self) -> None:
+        """Raise TargetError if a read shows what is not stored, after some writes have shown.
+
+        It may repeat its own query, or show what only the writer's session has.
+        """
         if self.client.asks_for_one:
             id = value_of(self._latest).decode()
             require_no_echo(self.client, id, self._written[self._latest])
+        if isinstance(self.client, VisitClient):
+            self.client.log_in()
+            if self._look_for(self._latest) is not True:
+                prove(self.client)
 
     def _ask(self, key: str) -> str:
         return self.client.read(value_of(key).decode(), self._written.get(key, {}))
