@@ -206,24 +206,33 @@ read:
 """
 
 
-@pytest.mark.parametrize("is_safe", [False, True], ids=["deaf", "safe"])
-def test_a_drafted_test_finds_a_worker_that_stops_receiving(project, is_safe):
-    """It runs, and it even connects again."""
+def with_broker(*, subscribes_again):
     shared = {"volumes": ["done:/done"], "depends_on": ["broker"], **POLICY}
-    services = {
+    environment = {"SUBSCRIBES_AGAIN": "yes" * subscribes_again}
+    return {
         "broker": python(BROKER, volumes=["jobs:/data"], **POLICY),
         "web": python(PRODUCER, **shared),
-        "worker": python(WORKER, environment={"SUBSCRIBES_AGAIN": "yes" * is_safe}, **shared),
+        "worker": python(WORKER, environment=environment, **shared),
     }
-    project.write(services, volumes={"jobs": {}, "done": {}})
+
+
+def test_a_drafted_test_finds_a_worker_that_stops_receiving(project):
+    """It runs, and it even connects again."""
+    project.write(with_broker(subscribes_again=False), volumes={"jobs": {}, "done": {}})
     project.init()
     (project.description.parent / "visit.yaml").write_text(JOBS)
     with project.description.open("a") as description:
         description.write("  visits: [visit.yaml]\n")
-    command = "pytest chaos-tests -k loses_no_write_in_broker"
-    output = project.run(command, exit_codes=[0 if is_safe else 1])
+    output = project.run("pytest chaos-tests -k loses_no_write_in_broker", exit_codes=[1])
     print(output)
-    assert ("1 passed" if is_safe else "acknowledged writes are missing") in output
+    assert "acknowledged writes are missing" in output
+
+
+def test_a_worker_that_subscribes_again_passes(start, project):
+    """That is the remedy."""
+    (project.folder / "visit.yaml").write_text(JOBS)
+    cluster = start(with_broker(subscribes_again=True), DESCRIPTION, volumes=["jobs", "done"])
+    passes(cluster, Kill("broker"))
 
 
 # -- the proof alone -------------------------------------------------------------------------------

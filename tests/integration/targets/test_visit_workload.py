@@ -6,23 +6,23 @@ import threading
 from contextlib import ExitStack, closing
 from pathlib import Path
 
-import msgspec
 import pytest
 from notebook import LIST, NOTES, PASSWORD, SETTING, running_notebook
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.targets.compose.containers.replaying import PROGRAM, VisitorReplayer
 from straybit.targets.compose.description.visit_file import parse_visit
 from straybit.targets.compose.system.visitor_commands import store_of
 from straybit.targets.compose.writes import pairs
-from straybit.targets.compose.writes.clients import VisitClient
+from straybit.targets.compose.writes.clients import RequestError, VisitClient
+from straybit.targets.compose.writes.proof import prove
 from straybit.targets.compose.writes.visits import VisitProbe
-from straybit_faults.visit.protocol import Call, Result, Setup
+from straybit_faults.visit.protocol import Setup
 from straybit_faults.visit.replayer import Replayer
 
 VARIABLES = {"NOTEBOOK_PASSWORD": PASSWORD}
-RESULTS = msgspec.json.Decoder(Result)
 
 
 @pytest.fixture
@@ -170,18 +170,39 @@ def test_old_data_that_new_writes_push_off_a_page_is_no_harm(notebook, client_of
     assert "does not show 'Welcome back'" in VisitProbe(client).find_failure(0)
 
 
-def test_the_program_answers_calls_and_ends_with_its_input(notebook):
-    """That is how it runs in the visitor."""
-    setup = Setup(parse_visit(NOTES, Path("visit.yaml")).visit, VARIABLES, notebook.url)
-    words = [sys.executable, "-m", "straybit_faults.visit.agent"]
-    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as agent:
+class LocalProgram:
+    """The visitor's program on this machine, with the methods of an `ExecStream`."""
 
-        def ask(call):
-            agent.stdin.write(msgspec.json.encode(call) + b"\n")
-            return RESULTS.decode(agent.stdout.readline())
+    errors = b"Killed"
+    has_ended = False
 
-        agent.stdin.write(msgspec.json.encode(setup) + b"\n")
-        values = ask(Call(1, "write", "hello")).written
-        assert ask(Call(2, "read", "hello", values)) == Result(2, text="hello")
-        assert ask(Call(3, "read", "hello", {"note": "9"})).stop.status == 404
-    assert agent.returncode == 0
+    def __init__(self):
+        words = [sys.executable, *PROGRAM[1:]]
+        self.process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def write(self, data):
+        self.process.stdin.write(data)
+        self.process.stdin.flush()
+
+    def read(self):
+        data = self.process.stdout.read1(50)  # less than a line
+        self.has_ended = not data
+        return data
+
+    def close(self):
+        self.process.stdin.close()
+
+
+def test_one_program_takes_calls_from_many_threads(notebook):
+    """Each gets its own result or error, and the program ends with its input."""
+    file = parse_visit(NOTES, Path("visit.yaml"))
+    program = LocalProgram()
+    replayer = VisitorReplayer(lambda: program, Setup(file.visit, VARIABLES, notebook.url))
+    with program.process, closing(replayer):
+        client = VisitClient(file, replayer)
+        assert prove(client).writes >= 12
+        with pytest.raises(RequestError, match=r"line 16 of visit.yaml got 404"):
+            client.read("hello", {"note": "999"})
+        replayer.close()
+        assert program.process.wait() == 0
+        assert LIVE.wait_until(lambda: program.has_ended, 5)
