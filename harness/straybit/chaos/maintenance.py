@@ -61,6 +61,10 @@ class ApplicationChange(Examiner, ABC):
     def start(self) -> str:
         """Start the nodes again. Return compose's error, or an empty string."""
 
+    def list_failed_jobs(self) -> Sequence[str]:
+        """Return the jobs that `start` has run, and that have exited with an error."""
+        return ()
+
     def describe_effect(self) -> str:
         """Return a line about what the change did, or an empty string."""
         return ""

@@ -110,7 +110,8 @@ def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
     """Return the load that explains why the system has not recovered yet, or an empty string."""
     bounds = findings.recovery
     history = findings.history
-    is_final = history.dead or history.without_topic or keeps_exiting(history)
+    has_exit = history.dead or keeps_exiting(history) or (history.halt and history.halt.exited)
+    is_final = has_exit or history.without_topic
     is_proven = findings.is_sticky or findings.crashed or is_final
     if not findings.stays_broken or not bounds.problems or is_proven:
         return ""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 from typing_extensions import override
 
@@ -137,6 +139,10 @@ class ApplicationOutage(Fault):
     @override
     def quote_log(self) -> str:
         return self._change.quote_log()
+
+    @override
+    def list_failed_jobs(self) -> Sequence[str]:
+        return self._change.list_failed_jobs()
 
 
 class _Rebooted(ApplicationOutage):

@@ -154,6 +154,10 @@ class Fault(ABC):
         """Describe what the fault did to a disk or a node, for the reason of the outcome."""
         return ""
 
+    def list_failed_jobs(self) -> Sequence[str]:
+        """Return the jobs that `begin_revert` has run, and that have exited with an error."""
+        return ()
+
     def describe_halt(self) -> str:
         """Return a phrase on how the plan stopped, if the system did not recover from the fault."""
         return f"the plan stopped after {self.description}"

@@ -104,6 +104,8 @@ class Halt(msgspec.Struct, frozen=True):
 
     reason: str
     since: float
+    exited: tuple[str, ...] = ()
+    """The services and jobs whose exits have caused it. No load of the machine explains those."""
 
 
 class CommandPeriod(msgspec.Struct, frozen=True):

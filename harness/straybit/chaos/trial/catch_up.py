@@ -7,6 +7,7 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.records import Halt
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import OVERRUN_FACTOR, Prober
+from straybit.environment import Exit
 from straybit.waiting import waiting_for
 
 
@@ -21,9 +22,9 @@ def await_catch_up(observer: Observer, fault: Fault) -> bool:
     began, since = history.faults[-1].began, history.faults[-1].ended
     assert since is not None, "the fault has ended"
 
-    def find_exits() -> list[str]:
+    def find_exits() -> list[Exit]:
         observer.fetch_exits()
-        return [f"{exit.service} has exited" for exit in history.exits if exit.t >= began]
+        return [exit for exit in history.exits if exit.t >= began]
 
     def probe() -> tuple[str, ...]:
         return Prober(observer).check_caught_up(since, only=fault.own_probe)
@@ -34,7 +35,9 @@ def await_catch_up(observer: Observer, fault: Fault) -> bool:
     timeout_s = OVERRUN_FACTOR * history.budgets["recovered"]
     with waiting_for(f"{fault.services[0]} to catch up", timeout_s):
         problems = observer.deadline(timeout_s).await_no_problems(probe, give_up=is_in_vain)
-    if reasons := find_exits() or problems:
-        history.halt = Halt(f"{fault.describe_halt()}: {reasons[0]}", since)
+    exits = find_exits()
+    if reasons := [f"{exit.service} has exited" for exit in exits] or problems:
+        crashed = tuple(exit.service for exit in exits if not exit.host)
+        history.halt = Halt(f"{fault.describe_halt()}: {reasons[0]}", since, exited=crashed)
         observer.fetch_last_output()
     return not reasons

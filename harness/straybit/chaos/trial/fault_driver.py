@@ -68,7 +68,8 @@ class FaultDriver:
 
     def _begin_reverts(self, faults: Sequence[Fault]) -> None:
         if failure := self._log.begin_reverts(faults):
-            self.history.halt = Halt(failure, self._clock.now())
+            jobs = tuple(job for fault in faults for job in fault.list_failed_jobs())
+            self.history.halt = Halt(failure, self._clock.now(), exited=jobs)
             self._schedule.changes.clear()
 
     def _await_evidence(self, faults: Iterable[Fault]) -> None:

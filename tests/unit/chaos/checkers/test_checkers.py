@@ -18,6 +18,7 @@ from straybit.chaos.history.problems import Problem, ProblemKind
 from straybit.chaos.history.records import (
     TESTS_OWN_PROBE,
     DamagedAnswer,
+    Halt,
     MachineLoad,
     RecoveryStart,
     SystemTraits,
@@ -214,6 +215,18 @@ class TestLoad:
         """It only excuses a wait that was too short."""
         probes = [probe(waited_s, waited_s + 1, "b is down")]
         assert judge_history(outage_history(load=load, probes=probes)).outcome == outcome
+
+    @pytest.mark.parametrize("load", [HALF_TAKEN, STALLED, MachineLoad(crowding="other tests")])
+    @pytest.mark.parametrize(
+        ("exited", "timing", "outcome"),
+        [(("migrate",), Timing.MISSED, "DEGRADED"), ((), Timing.EXCUSED, "INVALID")],
+    )
+    def test_load_does_not_excuse_a_job_that_has_failed(self, load, exited, timing, outcome):
+        """It does excuse an `up` that has only given up on a slow healthcheck."""
+        halt = Halt("docker compose up failed", REVERTED, exited=exited)
+        history = outage_history(load=load, halt=halt, probes=[probe(0, 1, "b is down")])
+        assert judge_recovery(TrialFindings(history)).timing is timing
+        assert judge_history(history).outcome == outcome
 
     def test_the_model_gets_slower_motion_instead_of_more_time(self):
         """Load can break it for good."""

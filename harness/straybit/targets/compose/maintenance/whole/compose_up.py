@@ -102,6 +102,11 @@ class WholeUp(ApplicationChange):
         return self._error
 
     @override
+    def list_failed_jobs(self) -> Sequence[str]:
+        with self._explaining():
+            return [job.name for job in self._compose.find_failed_jobs()]
+
+    @override
     def describe_effect(self) -> str:
         lines = [stop.describe() for stop in self._stops]
         if any(lines):

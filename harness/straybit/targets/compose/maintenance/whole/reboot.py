@@ -88,6 +88,7 @@ class CopyMachine(Machine):
         self._left_down: list[str] = []
         self._early_guests: list[EarlyGuest] = []
         self._error = ""
+        self._failed_jobs: list[str] = []
 
     @override
     def prepare(self) -> None:
@@ -124,6 +125,10 @@ class CopyMachine(Machine):
                 self._leave_down()
         return self._error
 
+    @override
+    def list_failed_jobs(self) -> Sequence[str]:
+        return self._failed_jobs
+
     def _has_policy(self, name: str) -> bool:
         return self._services.details[name].host_config.restart_policy.is_set
 
@@ -155,6 +160,7 @@ class CopyMachine(Machine):
         )
         compose.create()
         self._error = compose.up()
+        self._failed_jobs = [job.name for job in compose.find_failed_jobs()]
 
     def _start_as_engine(self) -> None:
         """Start the containers as the engine would after a boot, in the worst order.

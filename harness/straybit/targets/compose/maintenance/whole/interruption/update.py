@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -76,6 +76,10 @@ class InterruptedUpdate(ApplicationChange):
         with self._explaining():
             self._course = _Course(self._system, self._copy, self._update, self._servers)
             return self._course.run()
+
+    @override
+    def list_failed_jobs(self) -> Sequence[str]:
+        return self._update.list_failed_jobs()
 
     @property
     def _kills(self) -> list[Kill]:
