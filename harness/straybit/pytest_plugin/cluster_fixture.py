@@ -106,6 +106,7 @@ def cluster(
             workload=straybit_workload,
             steady=straybit_steady,
             has_clients=straybit_clients is not None and max_writes > 0,
+            has_company=tries.has_company,
         )
         running = cluster_of(system, overrides)
         if not is_named:

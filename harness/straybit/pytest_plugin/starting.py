@@ -109,7 +109,6 @@ def get_system(
     """
     from straybit.pytest_plugin.side_by_side.worker import WORKER  # noqa: PLC0415 - as below
     from straybit.targets.compose.copying.starters import CopyStarters  # noqa: PLC0415 - as below
-    from straybit.targets.compose.system.host import ComposeHost  # noqa: PLC0415 - as below
     from straybit.targets.compose.system.system import ComposeSystem  # noqa: PLC0415 - as below
     from straybit.targets.compose.target import Compose, PatchedCompose  # noqa: PLC0415 - slow, and the reference cluster does not need it
     from straybit.targets.start import ReusableSystem, start_reusable  # noqa: PLC0415 - as above
@@ -156,8 +155,6 @@ def get_system(
         elif name and isinstance(error, TargetError) and not needs_seal:
             mistakes[name] = reason
     else:
-        if isinstance(host := reusable.system.backend, ComposeHost):
-            host.has_company = attempts.has_company
         if isinstance(reusable.system, ComposeSystem) and reusable.system.guard:
             guard_test(item, reusable.system.guard)
             _note_fixable(item, reusable.system)

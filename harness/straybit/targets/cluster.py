@@ -33,6 +33,8 @@ class Overrides:
     workload: Traffic | None = None
     steady: Callable[[Cluster], Iterable[str]] | None = None
     has_clients: bool = False
+    has_company: bool = False
+    """Whether other tests may run beside this one, on other copies."""
 
 
 def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
@@ -51,6 +53,7 @@ def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
         test = PresentTest(
             workloads=cluster._workloads,
             brings_clients=bool(overrides.has_clients or overrides.workload),
+            has_company=overrides.has_company,
         )
         system.backend.begin_test(test)
     cluster._target_system = system  # last, because later attributes are set on the system

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import TypeVar
 
 from straybit.backends import BackendError, clean_up_on_error
@@ -37,7 +38,7 @@ from straybit.targets.compose.description.description import (
 )
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.description.unusable import misspelling_of
-from straybit.targets.compose.disks.copy_disks import CopyDisks, CopyVolumes
+from straybit.targets.compose.disks.copy_disks import CopyDisks, CopyVolumes, SavePoints
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.launch import Launcher
@@ -58,13 +59,14 @@ class ProxiedApplication:
 
     `excuses_failure` returns whether a failed baseline run should be repeated,
     because a connection that straybit has closed may be the cause.
-    `tls` is None if the proxies are not attached, and `disks` unless it is a copy.
+    `tls` is None if the proxies are not attached.
+    `open_disks` returns None unless it is a copy. Call it only once.
     It `is_temporary` if straybit has created all its containers and volumes, and removes them.
     """
 
     services: ComposeServices
     proxies: ApplicationProxies
-    disks: CopyDisks | None
+    open_disks: Callable[[SavePoints], CopyDisks | None]
     is_temporary: bool
     excuses_failure: Callable[[], bool] = lambda: False
     tls: TlsEnding | None = None
@@ -237,10 +239,16 @@ class _Setup:
     copy_volumes: CopyVolumes | None
     hub: HubContainer | None
 
-    def _disks_of(self, services: ComposeServices) -> CopyDisks | None:
+    def _open_disks(self, services: ComposeServices, save_points: SavePoints) -> CopyDisks | None:
         if self.copy_volumes is None:
             return None
-        return CopyDisks(services, self.image, guardian=self.guardian, volumes=self.copy_volumes)
+        return CopyDisks(
+            services,
+            self.image,
+            guardian=self.guardian,
+            volumes=self.copy_volumes,
+            save_points=save_points,
+        )
 
     def attach_or_fall_back(
         self, run_test: RunTest, *, may_recreate: bool
@@ -283,7 +291,12 @@ class _Setup:
             closing(attachment),
             closing(
                 ComposeServices(
-                    self.application, self.description, attachment, self.say, self.route
+                    self.application,
+                    self.description,
+                    attachment,
+                    self.say,
+                    self.route,
+                    covers_replicas=self.names_replicas,
                 )
             ) as services,
             leading_to(services.copy, services) if services.copy else nullcontext(),
@@ -302,7 +315,7 @@ class _Setup:
                 yield ProxiedApplication(
                     services,
                     attachment,
-                    self._disks_of(services),
+                    partial(self._open_disks, services),
                     self.created.are_temporary,
                     reconnection.excuses_failure,
                     tls,
@@ -335,12 +348,18 @@ class _Setup:
         with (
             closing(
                 ComposeServices(
-                    application, self.description, proxies, self.say, self.route, is_attached=False
+                    application,
+                    self.description,
+                    proxies,
+                    self.say,
+                    self.route,
+                    is_attached=False,
+                    covers_replicas=self.names_replicas,
                 )
             ) as services,
             _naming_exits(services, self.say),
         ):
-            yield ProxiedApplication(services, proxies, None, self.created.are_temporary)
+            yield ProxiedApplication(services, proxies, lambda _: None, self.created.are_temporary)
 
 
 @contextmanager

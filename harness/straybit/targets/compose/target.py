@@ -33,6 +33,7 @@ from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.disks.copy_disks import CopyDisks
 from straybit.targets.compose.evidence.s3_endpoints import (
     find_endpoints,
     no_endpoints,
@@ -127,52 +128,48 @@ def start_compose(
         is_on_copy = description.copy or is_only_for_disaster
         guard = starters.guard(application) if is_on_copy else None
         cleanup.enter_context(advising(guard))
-        with behind_proxies(
-            application,
-            description,
-            guarded(_as_test(target, description, application.folder), guard),
-            say=announce,
-            show_progress=LOG.info,
-            names_replicas=True,
-            copies=starters if is_on_copy else None,
-        ) as session:
-            session.services.covers_replicas = True
-            with (
-                ExitStack() as variables,
-                _open_host(session, seed, untested) as host,
-                ExitStack() as removal,
-            ):
-                removal.callback(_remove_bucket, host, session)
-                if session.disks:
-                    session.disks.save_points = host.save_points
-                session.services.list_processes()  # some stores get longer to start
-                with _blaming_regressions(host):
-                    try_description(host, skips_blanks=skips_blanks)
-                    for store in host.driven:
-                        removal.callback(_remove_keys, host, store, session)
-                    variables.enter_context(
-                        prepared(session.services, description.commands["prepare"])
-                    )
-                    setup = SystemSetup(
-                        has_own_function=target.traffic is not None,
-                        found_as=os.path.relpath(file) if target.traffic is None else "",
-                        disks=session.disks,
-                        guard=guard,
-                        is_temporary=session.is_temporary,
-                        is_only_for_disaster=is_only_for_disaster,
-                    )
-                    system = session.repeat_if_excused(
-                        partial(_learn, host, setup, target, application.folder, guard)
-                    )
-                session.services.list_processes()
-                session.proxies.check_outside()
-                _share_seed(session, starters, described)
-                if not session.may_keep_data():
-                    removal.pop_all()  # deleting each object is slow
-                try:
-                    yield system
-                finally:
-                    system.release_disks()
+        with (
+            behind_proxies(
+                application,
+                description,
+                guarded(_as_test(target, description, application.folder), guard),
+                say=announce,
+                show_progress=LOG.info,
+                names_replicas=True,
+                copies=starters if is_on_copy else None,
+            ) as session,
+            ExitStack() as variables,
+            _open_host(session, seed, untested) as host,
+            ExitStack() as removal,
+        ):
+            removal.callback(_remove_bucket, host, session)
+            disks = session.open_disks(host.save_points)
+            session.services.list_processes()  # some stores get longer to start
+            with _blaming_regressions(host):
+                try_description(host, skips_blanks=skips_blanks)
+                for store in host.driven:
+                    removal.callback(_remove_keys, host, store, session)
+                variables.enter_context(prepared(session.services, description.commands["prepare"]))
+                setup = SystemSetup(
+                    has_own_function=target.traffic is not None,
+                    found_as=os.path.relpath(file) if target.traffic is None else "",
+                    disks=disks,
+                    guard=guard,
+                    is_temporary=session.is_temporary,
+                    is_only_for_disaster=is_only_for_disaster,
+                )
+                system = session.repeat_if_excused(
+                    partial(_learn, host, setup, target, application.folder, guard)
+                )
+            session.services.list_processes()
+            session.proxies.check_outside()
+            _share_seed(session.services, disks, starters, described)
+            if not session.may_keep_data():
+                removal.pop_all()  # deleting each object is slow
+            try:
+                yield system
+            finally:
+                system.release_disks()
 
 
 def _read_application(engine: Engine, file: Path, target: Compose) -> Application:
@@ -198,12 +195,15 @@ def _blaming_regressions(host: ComposeHost) -> Iterator[None]:
 
 
 def _share_seed(
-    session: ProxiedApplication, starters: CopyStarters, description: Description
+    services: ComposeServices,
+    disks: CopyDisks | None,
+    starters: CopyStarters,
+    description: Description,
 ) -> None:
     """Let the other workers fill their copies from the seed of this one, which works."""
-    if session.services.copy and session.disks:
-        capacity = session.disks.measure_capacity()
-        starters.share(session.services.copy, description, private_bytes=capacity)
+    if services.copy and disks:
+        capacity = disks.measure_capacity()
+        starters.share(services.copy, description, private_bytes=capacity)
 
 
 def _learn(

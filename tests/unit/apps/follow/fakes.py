@@ -169,6 +169,7 @@ class Services(ComposeServices):
         self.description = Description(state={owner: "print"})
         self.names = []
         self.leaving = set()
+        self._covers_replicas = False
         self.lines = []
         self.rows = []
         self.exited = []

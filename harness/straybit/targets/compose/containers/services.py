@@ -53,10 +53,8 @@ class ComposeServices(ComposeContainers):
     """An application that is behind proxies, with its description. Methods raise BackendError.
 
     This is the `ApplicationServices` of an experiment. For the arguments, see the base class.
+    If it `covers_replicas`, `state` and `reset` run in every container of a service.
     """
-
-    covers_replicas = False
-    """Whether `state` and `reset` run in every container of a service, or only in its first."""
 
     def __init__(
         self,
@@ -67,6 +65,7 @@ class ComposeServices(ComposeContainers):
         route: PortRoute,
         *,
         is_attached: bool = True,
+        covers_replicas: bool = False,
     ) -> None:
         self.copy = application if isinstance(application, ApplicationCopy) else None
         """The application if it is a copy, and otherwise None. Nothing in it needs a permission."""
@@ -81,6 +80,7 @@ class ComposeServices(ComposeContainers):
             is_attached=is_attached,
         )
         self.description = description
+        self._covers_replicas = covers_replicas
         self.proxies = proxies
         self.baseline_states: dict[str, BaselineLines] = {}
         """The output of each container's `state` command after a baseline run."""
@@ -254,7 +254,7 @@ class ComposeServices(ComposeContainers):
         """
         by_container: dict[str, str] = {}
         for service, command in commands.items():
-            replicas = self.replicas_of(service) if self.covers_replicas else []
+            replicas = self.replicas_of(service) if self._covers_replicas else []
             by_container |= dict.fromkeys(replicas or [service], command)
         retired = self.leaving.difference(self.names)
         return {name: command for name, command in by_container.items() if name not in retired}

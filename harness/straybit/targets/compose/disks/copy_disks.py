@@ -21,6 +21,9 @@ from straybit_faults.disk import protocol
 from straybit_faults.disk.private.protocol import ListFull, MeasureCapacity
 from straybit_faults.disk.protocol import NodeMounts, StoredFile
 
+SavePoints = Callable[[], Mapping[str, str]]
+"""Returns where the data of some containers will be; see `DrivenStore`."""
+
 _SUBSTITUTES_UNDO = "substitutes"
 _ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"
 
@@ -46,15 +49,20 @@ class CopyDisks:
     """
 
     def __init__(
-        self, services: ComposeServices, image: str, *, guardian: Guardian, volumes: CopyVolumes
+        self,
+        services: ComposeServices,
+        image: str,
+        *,
+        guardian: Guardian,
+        volumes: CopyVolumes,
+        save_points: SavePoints,
     ) -> None:
         self._services = services
         self._application = services.application
         self.image = image
         self.guardian = guardian
         self.volumes = volumes
-        self.save_points: Callable[[], Mapping[str, str]] = dict
-        """A function that returns the mount point to which each node saves when it stops."""
+        self.save_points = save_points
         self.cut_numbers = itertools.count()
         self.is_damaged = False
         """Whether a fault has changed the copy's files or containers."""

@@ -113,7 +113,6 @@ def watch_application(
         ) as session,
     ):
         services = session.services
-        services.covers_replicas = True
         host = ComposeHost(services, session.proxies.server, seed=0)
         with closing(host.s3_endpoints), showing_addresses(services, say):
             try:
@@ -166,7 +165,6 @@ class _Watch:
         is_described: bool,
     ) -> None:
         self._services = services = session.services
-        self._disks = session.disks
         self._host = host
         self._description = description
         self._say = say
@@ -178,8 +176,7 @@ class _Watch:
         self._drivers = DriverTryout(
             services, self._matches, say, may_keep_data=session.may_keep_data
         )
-        if self._disks is not None:
-            self._disks.save_points = self._drivers.save_points
+        self._disks = session.open_disks(self._drivers.save_points)
         attachment = services.proxies
         self._neighbours = (
             Neighbours(services, attachment) if isinstance(attachment, Attachment) else None

@@ -64,8 +64,6 @@ class ComposeHost(TargetHost):
     name = "docker"
     clock = LIVE
     fronted = False
-    has_company = False
-    """Whether other tests may run beside the present one, on other copies."""
 
     def __init__(
         self,
@@ -281,7 +279,7 @@ class ComposeHost(TargetHost):
 
     def watch_host(self) -> HostWatch:
         """Return a watch that notices when this machine or the proxy stalls."""
-        return HostWatch(STALL_S, proxy=self.proxy, has_company=self.has_company)
+        return HostWatch(STALL_S, proxy=self.proxy, has_company=self.test.has_company)
 
     def names(self) -> list[str]:
         """Return the names of all containers and nodes."""

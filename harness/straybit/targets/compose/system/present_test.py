@@ -14,6 +14,8 @@ class PresentTest:
     workloads: Workloads | None = None
     brings_clients: bool = False
     """Whether the test's fixtures have clients or traffic of their own."""
+    has_company: bool = False
+    """Whether other tests may run beside it, on other copies."""
 
     @property
     def has_clients(self) -> bool:

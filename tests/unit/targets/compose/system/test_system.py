@@ -56,6 +56,7 @@ class Shop(ComposeServices):
         self.description = Description(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
         self.container_id = "1"
+        self._covers_replicas = False
         self.leaving = set()
         self.limits = SimpleNamespace(reached=lambda _: [])
 
