@@ -27,6 +27,8 @@ class Move(msgspec.Struct, frozen=True, kw_only=True):
     """The number of the user's own items that were found again, by noun."""
     emptied_caches: tuple[str, ...] = ()
     """The stores that are described as caches, and have lost data."""
+    uncompared: tuple[str, ...] = ()
+    """The services whose files the steps have moved, although the description leaves them out."""
 
     @property
     def is_harmful(self) -> bool:

@@ -9,13 +9,13 @@ from shutil import copytree
 
 import pytest
 from drafting import ROOT, with_images
-from following_advice import run_steps, steps_in
 
-pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200), pytest.mark.usefixtures("tries_fixes")]
 
 QUICKSTART, WRITES, CI = "tutorial/quickstart.md", "guides/writes.md", "tutorial/ci.md"
 DOWN_AND_UP = "the application survives down and up"
 REBOOT = "a reboot after a power failure loses nothing"
+UVX = 'uvx --from "$STRAYBIT_SOURCE" '
 ADDRESS = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"
 
 
@@ -60,20 +60,19 @@ def follow(project, commands, *, test="", exit_code=0):
     return project.run(last, exit_codes=[exit_code])
 
 
-def as_in_manual(project, text):
-    """Give the project the name of the example's folder, which needs no option."""
-    return text.replace(f" -p {project.name}", "").replace(project.name, "uploads")
+def quickstart_commands():
+    """Return its blocks to use the application, to test it, to apply the fix, and to test again."""
+    _, use, first_run, last = blocks_of(QUICKSTART, "sh")
+    apply, second_run = last.replace(UVX, "").splitlines()
+    return use, first_run.replace(UVX, ""), apply, second_run
 
 
-def start_and_draft(project):
-    """Follow the quickstart up to the drafted suite."""
-    _, use, init, *_ = blocks_of(QUICKSTART, "sh")
-    up, upload = use.splitlines()
+def start_and_upload(project, commands):
+    up, upload = commands.splitlines()
     project.run(up)
     # An internal network publishes no port.
     address = project.run(f"docker inspect --format '{ADDRESS}' {project.name}-web-1").strip()
     project.run(upload.replace("localhost", f"--noproxy '*' {address}"))
-    assert_shown(follow(project, init), blocks_of(QUICKSTART, "text")[0])
 
 
 @pytest.fixture
@@ -89,19 +88,17 @@ def example(project):
 
 
 def test_the_quickstart_goes_from_red_to_green(example):
-    """`down` and `up` lose the upload, until it is in a volume."""
-    *_, first_run, second_run = blocks_of(QUICKSTART, "sh")
-    _, red, lost_upload, _, steps, green = blocks_of(QUICKSTART, "text")
-    (remedy,) = blocks_of(QUICKSTART, "diff")
-    start_and_draft(example)
+    """`down` and `up` lose the upload, until the printed command has moved it into a volume."""
+    use, first_run, apply, second_run = quickstart_commands()
+    drafted, red, lost_upload, _, fix, green = blocks_of(QUICKSTART, "text")
+    start_and_upload(example, use)
 
     output = follow(example, first_run, test=DOWN_AND_UP, exit_code=1)
-    assert_shown(output, without_other_rows(red, DOWN_AND_UP) + lost_upload)
-    assert_shown(as_in_manual(example, steps_in(output)), steps_in(steps))
+    fix = re.sub(r" +restart: .*\n", "", fix).replace("all 3 tests pass", "the test passes")
+    assert_shown(output, drafted + without_other_rows(red, DOWN_AND_UP) + lost_upload + fix)
 
-    apply_diff(example.compose_file, remedy)
-    run_steps(example, output)
-    example.run("docker compose up --wait")
+    assert apply in output
+    example.run(f"sh -c '{apply}'")
     assert example.run("docker compose exec -T web sh -c 'cat /app/uploads/*'") == "hello"
     output = follow(example, second_run, test=DOWN_AND_UP)
     assert_shown(output, without_other_rows(green, DOWN_AND_UP))
@@ -110,14 +107,12 @@ def test_the_quickstart_goes_from_red_to_green(example):
 
 def test_the_reboot_goes_from_red_to_green_in_ci(example):
     """It needs a restart policy, and with writes an fsync. The last run has commands, and no original."""
-    *_, first_run, _ = blocks_of(QUICKSTART, "sh")
-    _, red, _, stays_down, _, _ = blocks_of(QUICKSTART, "text")
-    start_and_draft(example)
-    output = follow(example, first_run, test=REBOOT, exit_code=1)
-    assert_shown(output, without_other_rows(red, REBOOT) + stays_down)
-
-    apply_diff(example.compose_file, *blocks_of(QUICKSTART, "diff"))
-    run_steps(example, output)
+    use, first_run, apply, _ = quickstart_commands()
+    _, red, _, stays_down, fix, _ = blocks_of(QUICKSTART, "text")
+    start_and_upload(example, use)
+    output = follow(example, f"{first_run.strip()} -k 'reboot or down_and_up'", exit_code=1)
+    assert_shown(output, re.sub("passed .*\n", "", red) + stays_down + fix)
+    example.run(f"sh -c '{apply}'")
 
     _, record, with_writes, with_fsync = blocks_of(WRITES, "sh")
     recorded, lost_writes, green = blocks_of(WRITES, "text")

@@ -73,6 +73,16 @@ def test_passing_tests_alone_do_not_offer_a_fix(result):
     assert "pass" not in " ".join(describe_fix(fix))
 
 
+def test_what_was_not_compared_or_is_emptied_is_named():
+    """Without any amounts, nothing is said to be kept."""
+    move = Move(result=MoveResult.KEEPS_DATA, emptied_caches=("cache",), uncompared=("proxy",))
+    assert list(describe_fix(TriedFix(move=move, tests=(PASSED,)))) == [
+        "Tried on a copy: there was no data of yours to compare, and the test passes.",
+        "It empties cache, which is a cache.",
+        "The steps also move files of proxy, which only `own_data` would compare.",
+    ]
+
+
 def run_with(folder, fix):
     """Write the reports of a red run, and then add a fix."""
     head = describe_run("pytest", command="pytest", id="a", backend="", seed=0)

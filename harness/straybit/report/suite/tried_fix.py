@@ -32,6 +32,9 @@ def describe_fix(fix: TriedFix) -> Iterator[str]:
         yield _summarize(fix)
         yield from map(_describe_test, (test for test in fix.tests if test.status != PASSED))
         yield from (f"It empties {name}, which is a cache." for name in move.emptied_caches)
+        if move.uncompared:
+            names = join_phrases(move.uncompared)
+            yield f"The steps also move files of {names}, which only `own_data` would compare."
     yield from fix.instructions
 
 
@@ -45,8 +48,8 @@ def _summarize(fix: TriedFix) -> str:
 
 
 def _describe_data(move: Move) -> str:
-    if move.result is MoveResult.NO_DATA or not move.kept:
-        return "it had no data of yours to compare"
+    if not move.kept:
+        return "there was no data of yours to compare"
     amounts = join_phrases([count_of(count, noun) for noun, count in move.kept.items()])
     return f"your {amounts} {'is' if sum(move.kept.values()) == 1 else 'are'} kept"
 

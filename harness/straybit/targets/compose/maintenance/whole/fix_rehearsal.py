@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.gaps import find_unread, require_no_gaps
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.site import FaultValue
 from straybit.chaos.trial.acceptance import risks_behind
 from straybit.chaos.trial.trial import Trial
@@ -15,7 +17,9 @@ from straybit.chaos.trial.trials import Trials
 from straybit.journal.fixes import Move, MoveResult
 from straybit.quoting.phrases import join_phrases
 from straybit.report.console.failure import describe_finding
+from straybit.report.suite.saving_commands import find_replaced
 from straybit.targets.compose.maintenance.whole.fix_steps import ApplyFix
+from straybit.targets.compose.store_drivers.starts import is_store
 
 BUDGETS_TO_RECOVER = 3
 """How many recovery budgets the application gets after the fix.
@@ -52,7 +56,17 @@ def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValu
         result=MoveResult.KEEPS_DATA,
         kept=check.own_compared or {},
         emptied_caches=check.emptied_caches,
+        uncompared=_list_uncompared(fault, trial.history),
     )
+
+
+def _list_uncompared(fault: ApplyFix, history: TrialHistory) -> tuple[str, ...]:
+    """Return the replaced services with files outside volumes, which nothing has looked at."""
+    services = fault.system.backend.services
+    compared = {service_of(check.service) for check in history.own_data}
+    compared.update(service_of(name) for name in services.names if is_store(services, name))
+    with_files = {path.service for path in fault.unsaved.paths} - compared
+    return tuple(name for name in find_replaced(fault.unsaved, fault.fix) if name in with_files)
 
 
 def _require_whole_copy(fault: ApplyFix) -> None:
