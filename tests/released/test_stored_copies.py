@@ -23,7 +23,7 @@ from programs import STORED, unpack_copy
 from shapes import lacking
 from stored_histories import dropped_from
 
-from straybit.causes.wording import describe_advice
+from straybit.causes.wording import NOT_TRIED, describe_advice
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.file import read_histories
@@ -81,7 +81,8 @@ def test_a_history_still_gives_its_advice(unpack):
     histories = read_histories(unpack("pytest-side-by-side") / "histories.ndjson")
     (reboot,) = (history for history in histories if history.faults[0].obstacle)
     advice = explain_history(reboot, [Risk.NO_RECOVERY], processes={}, groups={})
-    cause, remedy = describe_advice(advice)
+    cause, remedy, caveat = describe_advice(advice)
+    assert caveat == NOT_TRIED
     assert cause.startswith("Likely cause: web has no `restart` policy")
     assert remedy == "To prevent it: give web `restart: unless-stopped` in the compose file."
 

@@ -13,7 +13,7 @@ from straybit.journal.unsaved import UnsavedData, UnsavedPath
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.merge.files import merge_runs
 from straybit.report.suite.story import ReportedTest
-from straybit.report.suite.tried_fix import describe_fix
+from straybit.report.suite.tried_fix import NOT_TRIED, describe_fix
 from straybit.report.suite.writer import SuiteJournal
 
 KEPT = Move(result=MoveResult.KEEPS_DATA, kept={"row": 221, "file": 352})
@@ -99,6 +99,7 @@ def run_with(folder, fix):
     journal.add_test(test, [PytestResult(status="failed", finding=finding)], took_s=1)
     journal.finish()
     assert "docker cp" in (folder / "summary.md").read_text()
+    assert NOT_TRIED in (folder / "summary.md").read_text()
     journal.add_fix(fix)
 
 

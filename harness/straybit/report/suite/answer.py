@@ -127,8 +127,15 @@ def find_answer(
         omitted,
         [section for section in sections if section.lines],
         Section(TITLE, steps) if steps else None,
-        Section(tried_fix.TITLE, list(tried_fix.describe_fix(fix))) if fix else None,
+        _describe_fix(fix, problems),
     )
+
+
+def _describe_fix(fix: TriedFix | None, problems: Sequence[Problem]) -> Section | None:
+    if fix is not None:
+        return Section(tried_fix.TITLE, list(tried_fix.describe_fix(fix)))
+    has_changes = any(cause.changes for problem in problems for cause in problem.explanations)
+    return Section(tried_fix.TITLE, [tried_fix.NOT_TRIED]) if has_changes else None
 
 
 def is_about_users_system(tests: Sequence[SuiteTest]) -> bool:

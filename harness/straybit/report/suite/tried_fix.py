@@ -10,6 +10,7 @@ from straybit.journal.suite import FAILED, PASSED
 from straybit.quoting.phrases import join_phrases
 
 TITLE = "The fix"
+NOT_TRIED = "straybit has not tried these changes to your compose files on a copy."
 _HARM = {
     MoveResult.LOSES_DATA: "loses data",
     MoveResult.BREAKS_APPLICATION: "keeps your application from working",
