@@ -163,7 +163,10 @@ def get_system(
 
 
 def _note_fixable(item: pytest.Item, system: ComposeSystem) -> None:
-    """A fix is for the user's files as they are, and not for an update that a run has chosen."""
+    """Remember a test's system if a fix can be tried for it.
+
+    A fix is for the user's files as they are, and not for an update that a run has chosen.
+    """
     copy = system.backend.services.copy
     is_as_written = copy and not (copy.update.images or copy.update.revision)
     if is_as_written and not system.is_only_for_disaster and failures.may_try_fix(item.config):

@@ -83,7 +83,7 @@ class Compose(msgspec.Struct, frozen=True):
 
 
 class PatchedCompose(Compose, frozen=True, kw_only=True):
-    """The same, on copies whose next `up` applies a `patch` of straybit's own."""
+    """A `Compose` target whose copies apply straybit's own `patch` at their next `up`."""
 
     patch: PatchedFiles
 

@@ -61,7 +61,10 @@ class WholeUp(ApplicationChange):
         self._system.disks.is_damaged = True
 
     def stop(self) -> None:
-        """The old containers are gone afterwards, so their data is looked for first."""
+        """Replace the old containers by new ones that are not started yet.
+
+        The old ones are gone afterwards, so their data is looked for first.
+        """
         services = self._services
         with self._explaining():
             holders = (name for name in self._host.holders() if name in self._replaced)
@@ -116,7 +119,10 @@ class WholeUp(ApplicationChange):
         return "; ".join([*filter(None, lines), f"`up` took {format_duration(self._up_s)}"])
 
     def diagnose(self) -> Cause | None:
-        """Data that is left behind is lost however cleanly its server has stopped."""
+        """Return the cause of lost data: a store's new version, data left behind, or a kill.
+
+        Data that is left behind is lost however cleanly its server has stopped.
+        """
         with suppress(BackendError):  # advice must not change a verdict
             if cause := next(filter(None, map(StoreUpgrade.explain, self._upgrades)), None):
                 return cause
@@ -129,7 +135,10 @@ class WholeUp(ApplicationChange):
         return next(filter(None, map(Stop.diagnose, with_data)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """Compose never starts the services that wait for a job which has failed."""
+        """Return the cause if `up` has failed because of a job.
+
+        Compose never starts the services that wait for a job which has failed.
+        """
         with suppress(BackendError):
             for job in self._compose.find_failed_jobs() if self._error else ():
                 return starts.job_fails_again(service_of(job.name), str(job))
@@ -140,14 +149,17 @@ class WholeUp(ApplicationChange):
         return Inquiry(self._system, self._copy, follows_depends_on=True).run(history)
 
     def explain_doubt(self) -> str:
-        """A migration that is still running may yet lose data."""
+        """Return why the comparison of the data proves nothing, or an empty string.
+
+        A migration that is still running may yet lose data.
+        """
         with suppress(BackendError):
             for job in self._compose.list_running_jobs() if self.migrates else ():
                 return f"the job {job} had not finished when the data was compared"
         return ""
 
     def quote_log(self) -> str:
-        """Return what has made `up` fail, such as a job."""
+        """Return the log of the container that has made `up` fail, such as a job."""
         return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""
 
 
