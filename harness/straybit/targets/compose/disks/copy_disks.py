@@ -22,7 +22,7 @@ from straybit_faults.disk.private.protocol import ListFull, MeasureCapacity
 from straybit_faults.disk.protocol import NodeMounts, StoredFile
 
 SavePoints = Callable[[], Mapping[str, str]]
-"""Returns where the data of some containers will be; see `DrivenStore`."""
+"""A function that returns the mount point to which each store's node saves when it stops."""
 
 _SUBSTITUTES_UNDO = "substitutes"
 _ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"

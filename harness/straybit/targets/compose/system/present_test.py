@@ -15,7 +15,7 @@ class PresentTest:
     brings_clients: bool = False
     """Whether the test's fixtures have clients or traffic of their own."""
     has_company: bool = False
-    """Whether other tests may run beside it, on other copies."""
+    """Whether other tests may run beside this one, on other copies."""
 
     @property
     def has_clients(self) -> bool:
