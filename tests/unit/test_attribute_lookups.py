@@ -40,6 +40,8 @@ FOREIGN = {
     "straybit.pytest_plugin": "pytest",
     "straybit.pytest_plugin.commands": "pytest",
     "straybit.pytest_plugin.fault_names": "pytest",
+    "straybit.pytest_plugin.fix.failures": "pytest",
+    "straybit.pytest_plugin.fix.second_run": "pytest",
     "straybit.pytest_plugin.fixtures": "pytest",
     "straybit.pytest_plugin.progress": "pytest",
     "straybit.pytest_plugin.recorder": "pytest",

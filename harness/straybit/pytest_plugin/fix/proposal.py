@@ -100,7 +100,12 @@ class Proposal:
             )
             folder = PlanFolder(path)
             folder.write_plan(Plan(patch=patch, fix=offer.fix, unsaved=offer.unsaved, runs=runs))
-            return run_again(config, folder, tests)
+            try:
+                return run_again(config, folder, tests)
+            except KeyboardInterrupt:
+                if harmful := [move for move in folder.read_moves() if move.is_harmful]:
+                    return SecondRun(moves=harmful, tests=(), last_line="")  # that much is known
+                raise
 
     def _is_partial(self, offer: Offer) -> bool:
         causes = (cause for test in self._failed for cause in list_causes(finding_of(test)))
