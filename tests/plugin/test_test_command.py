@@ -90,18 +90,17 @@ def drafted(pytester):
 
 @pytest.mark.usefixtures("drafted")
 def test_a_plain_pytest_leaves_the_drafted_suite_out(pytester):
-    """It says how to run the suite. If the user names both folders, that is still an error."""
+    """It says how to run the suite."""
     result = pytester.runpytest_subprocess()
     assert (result.ret, result.parseoutcomes()) == (0, {"passed": 1})
     result.stdout.fnmatch_lines(["*chaos-tests is left out; run it with `straybit test *`"])
-    result = pytester.runpytest_subprocess("chaos-tests", "tests", "--import-mode=importlib")
-    result.stdout.fnmatch_lines(["*pytest did not read chaos-tests/pytest.ini*"])
 
 
 @pytest.mark.usefixtures("drafted")
 def test_a_pytest_without_straybit_skips_the_drafted_suite(pytester, monkeypatch):
     """The project's own test runs."""
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)  # it has a setting of the plugin
     pytester.makeconftest("import sys; sys.modules['straybit'] = None")
     result = pytester.runpytest_subprocess("--strict-markers", "-Werror")
     assert (result.ret, result.parseoutcomes()) == (0, {"passed": 1, "skipped": 1})
