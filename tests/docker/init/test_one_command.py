@@ -30,3 +30,10 @@ def test_it_finds_the_files_drafts_and_runs(project):
 
     output = project.run("straybit test -f compose.override.yaml", exit_codes=[2])
     assert "It describes compose.yaml and compose.override.yaml" in output
+
+
+def test_a_missing_local_image_is_named_and_not_pulled(project):
+    """A registry may have a stranger's image of that name."""
+    project.write({"web": {"image": "straybit-absent:local", "pull_policy": "never"}})
+    output = project.run("straybit test", exit_codes=[2])
+    assert "lacks straybit-absent:local, the image of web" in output

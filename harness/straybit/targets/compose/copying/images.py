@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection
 
 from straybit.backends.containers.engine import Engine, ask_docker
 from straybit.backends.containers.images import find_image
+from straybit.chaos.errors import TargetError
 from straybit.targets.compose.containers.application import COMPOSE_TIMEOUT_S
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.description.asking import ask_about_model
@@ -16,6 +17,22 @@ from straybit.waiting import waiting_for
 def name_image(model: Model, service: str) -> str:
     """Return the name under which compose looks for the image of a service."""
     return str(model["services"][service].get("image") or f"{model['name']}-{service}")
+
+
+def is_local(service: Model) -> bool:
+    """Return whether compose may neither pull nor build the image of a service."""
+    return service.get("pull_policy") == "never" and "build" not in service
+
+
+def require_local_images(engine: Engine, model: Model, services: Collection[str]) -> None:
+    """Raise TargetError if the engine lacks the local image of one of these services."""
+    for service in services:
+        settings, image = model["services"][service], name_image(model, service)
+        if is_local(settings) and not find_image(engine, image):
+            raise TargetError(
+                f"The engine lacks {image}, the image of {service}, which has "
+                "`pull_policy: never`. Build or pull that image first."
+            )
 
 
 def pull_missing(engine: Engine, images: Collection[str], say: Callable[[str], None]) -> None:

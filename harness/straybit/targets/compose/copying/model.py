@@ -15,6 +15,7 @@ from straybit.quoting.dollars import escape_dollars, unescape_dollars
 from straybit.targets.compose.copying import keys
 from straybit.targets.compose.copying.health_checks import HealthChecks
 from straybit.targets.compose.copying.hooks import with_hooks
+from straybit.targets.compose.copying.images import is_local
 from straybit.targets.compose.copying.mounts import MountPlan, Source, is_in_memory
 from straybit.targets.compose.copying.view.sockets import view_mounts
 from straybit.targets.compose.copying.ways_out import has_driver
@@ -161,7 +162,7 @@ class CopyModel:
         service = self._container(old, keys.SERVICE, facts, name=name)
         service["image"] = facts.image
         service["volumes"] = self._mounts(name)
-        if facts.has_image:
+        if facts.has_image or is_local(old):
             service["pull_policy"] = "never"
         elif "build" in old:
             service["build"] = self._build(old["build"])

@@ -31,6 +31,7 @@ from straybit.targets.compose.copying.compose_files import ComposeFiles
 from straybit.targets.compose.copying.filling import Filling, PidFile
 from straybit.targets.compose.copying.gate import Gate
 from straybit.targets.compose.copying.identity import Identity, generated_host_name, give_identities
+from straybit.targets.compose.copying.images import require_local_images
 from straybit.targets.compose.copying.model import (
     Seal,
     extra_hosts_of,
@@ -142,6 +143,8 @@ class CopyProject:
 
         The engine may allow no private disks.
         """
+        new = [name for name in self.wanted if not self._original.replicas_of(name)]
+        require_local_images(self._engine, self._original.model, new)
         earlier_volumes = set(list_volumes(self._engine))
         seal = self._seal()
         self._view_sockets = self.view.open(seal.networks)
