@@ -14,7 +14,7 @@ from drafting import run_suite
 from small_applications import POLICY, SERVE, python
 from sqlite_notes import HEALTHY, add_note, notes
 
-pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(900), pytest.mark.usefixtures("tries_fixes")]
 
 ORDERS = f"""
 import os, pika
