@@ -8,6 +8,7 @@ from typing import Any
 
 from straybit.backends.containers.details import ContainerDetails, Mount
 from straybit.backends.containers.new_volumes import ANONYMOUS_NAME
+from straybit.quoting.dollars import escape_dollars, unescape_dollars
 from straybit.targets.compose.containers.next_up import MountChange
 from straybit.targets.compose.copying.engine_paths import is_name_of
 from straybit.targets.compose.copying.view.sockets import socket_points
@@ -104,11 +105,11 @@ def _is_anonymous(mount: Mount, volumes: VolumeKeys) -> bool:
 
 
 def _entry_of(mount: Mount, container: ContainerDetails, volumes: VolumeKeys) -> Model:
-    entry: dict[str, Any] = {"type": mount.type, "target": mount.destination.replace("$", "$$")}
+    entry: dict[str, Any] = {"type": mount.type, "target": escape_dollars(mount.destination)}
     if not mount.is_writable:
         entry["read_only"] = True
     if mount.type == "bind":
-        entry["source"] = mount.source.replace("$", "$$")
+        entry["source"] = escape_dollars(mount.source)
     elif not _is_anonymous(mount, volumes):
         entry["source"] = volumes.declare(mount.name)
     for requested in container.host_config.mounts:
@@ -122,4 +123,4 @@ def _path(text: str) -> str:
 
 
 def _unescaped(as_printed: str) -> str:
-    return _path(as_printed.replace("$$", "$"))
+    return _path(unescape_dollars(as_printed))
