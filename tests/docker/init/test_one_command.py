@@ -1,8 +1,11 @@
 """`straybit test` on an application that has no suite yet."""
 
 import json
+from pathlib import Path
 
 import pytest
+
+from straybit.targets.compose.containers.application import Application
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -37,3 +40,15 @@ def test_a_missing_local_image_is_named_and_not_pulled(project):
     project.write({"web": {"image": "straybit-absent:local", "pull_policy": "never"}})
     output = project.run("straybit test", exit_codes=[2])
     assert "lacks straybit-absent:local, the image of web" in output
+
+
+def test_the_env_file_that_names_the_compose_file_is_read(engine, tmp_path, monkeypatch):
+    """As for compose, it overrides the one beside the compose file."""
+    monkeypatch.chdir(tmp_path)
+    Path("deploy").mkdir()
+    Path(".env").write_text("COMPOSE_FILE=deploy/shop.yaml\nTAG=outer\n")
+    Path("deploy/.env").write_text("NAME=shop\nTAG=inner\n")
+    Path("deploy/shop.yaml").write_text("services: {web: {image: '$NAME:$TAG'}}")
+    Path("straybit.yaml").write_text("x-straybit-for: deploy/shop.yaml\nx-straybit: {}")
+    for files in ([], ["straybit.yaml"]):
+        assert Application(engine, files).model["services"]["web"]["image"] == "shop:outer"

@@ -30,6 +30,7 @@ from straybit.targets.compose.description.files import (
     default_env_files,
     default_override,
     files_read,
+    implied_env_files,
     with_referenced,
 )
 from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
@@ -76,7 +77,9 @@ class Application(ContainerGroup):
         self._main_file = next(iter(self._files_read), None)
         self.files = self._given_files or [path for path in [self._main_file] if path]
         """The compose files, as far as they are known."""
+        self._implied_env_files = implied_env_files(self._main_file) if files else []
         self._options = [f"--file={file}" for file in files]
+        self._options += [f"--env-file={path}" for path in self._implied_env_files]
         self.adjustments = ""
         """The override file with which straybit has started the application.
 
@@ -84,6 +87,8 @@ class Application(ContainerGroup):
         """
         self._warnings: set[str] = set()
         self._env_files = default_env_files(self._main_file)
+        if self._implied_env_files:
+            self._env_files.append(self._implied_env_files)
 
         self.project = self._find_running_project()
         if not self.project:
@@ -91,7 +96,7 @@ class Application(ContainerGroup):
             self.project = str(self.model["name"])
         self.label = f"{PROJECT}={self.project}"
         if not self.adopt_running_files():
-            self._add_description(self.folder)
+            self._add_description(self.folder, self._implied_env_files)
 
     def on_engine(self, engine: Engine) -> Application:
         """Return the same application with another client of its engine."""
@@ -176,7 +181,7 @@ class Application(ContainerGroup):
         all_labels = [summary.labels for summary in running]
         labels = max(all_labels, key=lambda labels: labels[CONFIG_FILES].count(","))
         config_files = _existing_files(labels[CONFIG_FILES])
-        env_files = _existing_files(labels.get(ENV_FILES, ""))
+        env_files = _existing_files(labels.get(ENV_FILES, "")) or self._implied_env_files
         local_dir = self.folder
         running_dir = Path(labels[WORKING_DIR]).resolve()
         is_same_tree = local_dir.is_relative_to(running_dir) or running_dir.is_relative_to(

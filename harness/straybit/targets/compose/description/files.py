@@ -89,6 +89,18 @@ def default_env_files(main: Path | None) -> list[list[Path]]:
     return [named, *([folder / ".env"] for folder in folders)]
 
 
+def implied_env_files(main: Path | None) -> list[Path]:
+    """Return the env files to name with `main`, so that it reads as it does through COMPOSE_FILE.
+
+    Compose then also reads `.env` in the current folder, but not if `--file` names another folder.
+    """
+    here = Path.cwd() / ".env"
+    is_default = main in named_files([])[:1] and not os.environ.get("COMPOSE_ENV_FILES")
+    if main is None or not is_default or main.parent == here.parent or not here.is_file():
+        return []
+    return [file for file in (main.with_name(".env"), here) if file.is_file()]
+
+
 def default_override(main: Path) -> Path | None:
     """Return the file that `docker compose up` reads after `main`, unless files are named."""
     return next(filter(Path.is_file, _possible_overrides(main)), None)
