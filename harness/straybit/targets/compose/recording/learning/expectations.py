@@ -58,6 +58,6 @@ def expect_page(exchange: Exchange) -> Expect:
     is_text = exchange.reply_header("content-type").startswith("text/plain")
     for pattern in (r"\A\s*(.{4,40})",) if is_text else _HEADINGS:
         if found := re.search(pattern, exchange.text):
-            steady = max(re.split(r"\S*\d\S*", found[1]), key=len).strip()  # without any count
+            steady = max(re.split(r"\S*\d\S*|\n", found[1]), key=len).strip()  # without any count
             return Expect(shows=(literal(steady),) if steady else ())
     return Expect()

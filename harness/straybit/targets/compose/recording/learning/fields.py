@@ -136,7 +136,9 @@ def _escaped(template: str) -> str:
 
 def _rewrite_headers(exchange: Exchange, translate: Translate) -> Iterator[tuple[str, str]]:
     for name, value in exchange.headers.items():
-        if name in CONTEXT_HEADERS:
+        if name == "accept" and value.startswith("text/html"):
+            yield name, "text/html,*/*"
+        elif name in CONTEXT_HEADERS:
             yield name, literal(value.partition("?")[0])
         elif name == "authorization" and (parts := _SCHEME.fullmatch(value)):
             yield name, (parts[1] or "") + translate(Field(Place.HEADER, name, parts[2]))

@@ -26,10 +26,12 @@ MAX_BODY_BYTES = 256 * 1024
 """The largest body of a request: it goes into the visit's file, and is sent thousands of times."""
 
 _STYLES = (
-    Style(is_thorough=False, renames=True),
-    Style(is_thorough=True, renames=True),
-    Style(is_thorough=False, renames=False),
-    Style(is_thorough=True, renames=False),
+    Style(),
+    Style(is_thorough=True),
+    Style(has_context=True),
+    Style(renames=False),
+    Style(is_thorough=True, has_context=True),
+    Style(is_thorough=True, has_context=True, renames=False),
 )
 
 

@@ -42,13 +42,15 @@ _ORDINARY_ACCEPT = ("*/*", "text/html", "image/")
 class Style:
     """The choices with which a recording is turned into a candidate for a visit.
 
-    A `thorough` visit fetches its tokens for each write, traces every value that it can,
-    and keeps the requests and headers that are seldom needed.
+    A visit that `is_thorough` fetches its tokens for each write, traces every value that it can,
+    and keeps the requests that are seldom needed.
+    One that `has_context` keeps the headers that a browser adds, such as `Referer`.
     One that `renames` gives a new name to everything that the user has named.
     """
 
-    is_thorough: bool
-    renames: bool
+    is_thorough: bool = False
+    has_context: bool = False
+    renames: bool = True
 
 
 class Outline:
@@ -145,7 +147,7 @@ class Outline:
     def _keeps(self, name: str, text: str) -> bool:
         if name == "accept" and not text.startswith(_ORDINARY_ACCEPT):
             return True
-        return self._style.is_thorough or name not in CONTEXT_HEADERS
+        return self._style.has_context or name not in CONTEXT_HEADERS
 
     def _own_cookies(self, section: Section, exchange: Exchange) -> str:
         """Return a `cookie` header if the client has made a cookie from a token, or else "".

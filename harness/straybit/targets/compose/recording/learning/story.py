@@ -29,7 +29,7 @@ MAX_INVENTED = 20
 
 _MADE_UP = re.compile(
     r"(?<![A-Za-z0-9])(?:(?P<uuid>[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})"
-    r"|(?P<milliseconds>[12]\d{12})|(?P<seconds>[12]\d{9})|(?P<hex>[0-9a-f]{16,64}))"
+    r"|(?P<milliseconds>[12]\d{12})|(?P<seconds>[12]\d{9})|(?P<hex>(?=\d*[a-f])[0-9a-f]{16,64}))"
     r"(?![A-Za-z0-9])",
     re.IGNORECASE,
 )
