@@ -18,8 +18,9 @@ _VISITOR_PURPOSE = (
     "your published ports in the copy. To log in, or to add data, give it commands such as these:"
 )
 _WRITES_PURPOSE = (
-    "To test that the application keeps what it has acknowledged, let the visitor store $$ID, and "
-    "print it again. `read` may ask for one $$ID, or use $$WRITTEN, which `write` has printed."
+    "To test that the application keeps what it has acknowledged, run `straybit record`. Or let "
+    "the visitor store $$ID, and print it again. `read` may ask for one $$ID, or use $$WRITTEN, "
+    "which `write` has printed."
 )
 _NO_REQUEST = "it sends no routine requests there, and no page that init has found does"
 _EXAMPLE_PORT = 8000

@@ -45,7 +45,7 @@ from straybit.targets.compose.writes.way import (
 from straybit_faults.client import ProxyError
 from straybit_faults.disk.private.protocol import FileLoss
 
-NO_WRITES = "What your application acknowledges: add `write` and `read` to the description."
+NO_WRITES = "What your application acknowledges: use it once with `straybit record`."
 
 
 class ApplicationWrites:
