@@ -107,7 +107,7 @@ def _rewrite_target(target: str, translate: Translate) -> str:
     for pair in query.split("&"):
         name, equals, value = pair.partition("=")
         text = unquote_plus(value)
-        if text.startswith("/") and "route" in name:  # some applications have their routes in the query
+        if text.startswith("/") and "route" in name:  # as in `?rest_route=/posts/7`
             template = _rewrite_path(text, translate)
         else:
             template = _escaped(translate(Field(Place.QUERY, unquote_plus(name), text)))
