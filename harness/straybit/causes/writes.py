@@ -185,6 +185,22 @@ def writes_not_shown(row: str, *, reads_all: bool) -> Cause:
     )
 
 
+def writes_not_passed_on(file: WrittenPath) -> Cause:
+    """Return the cause for ids that are still in a file, such as a broker's, but are not shown."""
+    return Cause(
+        kind=CauseKind.WRITES_NOT_SHOWN,
+        subject=file.path,
+        evidence=(
+            f"the last missing id is still in {file.path} of {file.service}, "
+            "but `read` does not show it."
+        ),
+        remedy=Remedy(
+            f"if a worker gets the writes from {file.service}, let it connect and subscribe again. "
+            "Otherwise, find out why the application no longer shows them."
+        ),
+    )
+
+
 # -- queues ----------------------------------------------------------------------------------------
 
 

@@ -106,9 +106,11 @@ def test_the_login_is_the_check_of_a_store_that_it_reaches(start, project, chang
 # -- edits -----------------------------------------------------------------------------------------
 
 SETTING_IN_FILE = """
+import itertools
+sizes = itertools.count(0, 5000)  # or else the blocks of the old content would do
 def save_setting(handler, text):
     try:
-        save("/data/setting", text + " " * 9000, in_place={in_place})
+        save("/data/setting", text + " " * next(sizes), in_place={in_place})
     except OSError:
         return 507, "No space left"
     return 200, "Saved"
@@ -223,9 +225,12 @@ def test_a_drafted_test_finds_a_worker_that_stops_receiving(project):
     (project.description.parent / "visit.yaml").write_text(JOBS)
     with project.description.open("a") as description:
         description.write("  visits: [visit.yaml]\n")
-    output = project.run("pytest chaos-tests -k loses_no_write_in_broker", exit_codes=[1])
+    output = project.run(
+        "pytest chaos-tests -k killed_service_loses_no_write_in_broker", exit_codes=[1]
+    )
     print(output)
     assert "acknowledged writes are missing" in output
+    assert "still in /data/jobs of broker" in output
 
 
 def test_a_worker_that_subscribes_again_passes(start, project):

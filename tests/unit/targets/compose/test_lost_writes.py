@@ -56,6 +56,8 @@ DIRECT = Way(hops=[INSERTED], holders=[ROW])
         (DIRECT, ["web"], None, {}, None),
         (DIRECT, ["web"], None, {"holders": {"a": [ROW]}, "is_unreadable": True}, None),
         (DIRECT, ["web"], [INSERTED], {"holders": {"a": [ROW]}}, "still in the table notes of db"),
+        (Way(files=[LOG]), ["web"], None, {}, "never reached /data/access.log"),
+        (Way(files=[LOG]), ["web"], None, {"files_with_last": [LOG]}, "still in /data/access.log"),
     ],
 )
 def test_a_cause_needs_its_evidence(way, stopped, hops, more, words):

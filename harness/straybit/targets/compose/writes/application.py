@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -25,7 +26,7 @@ from straybit.chaos.history.records import TrialHistory, WriteTrace
 from straybit.chaos.workload.connections.backlog import Backlog
 from straybit.chaos.workload.connections.store import Store
 from straybit.chaos.workload.once.application import ApplicationSurvey
-from straybit.chaos.workload.values import prefix_of
+from straybit.chaos.workload.values import prefix_of, value_of
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.evidence.advised_edits import AdvisedEdits
@@ -219,6 +220,15 @@ class ApplicationWrites:
             )
         return ""
 
+    def _find_files_with(self, key: str, way: Way) -> list[KeptFile]:
+        files = [one for one in way.files if one.role not in (FileRole.FOLDER, FileRole.SQLITE)]
+        paths = defaultdict(list)
+        for file in files:
+            paths[file.container].append(file.path)
+        traits = self._tracker.examine(paths, lambda: None, value_of(key).decode())
+        found = ((file, traits[file.container].get(file.path)) for file in files)
+        return [file for file, own in found if own and own.has_text]
+
     def _collect_evidence(self, ledger: LedgerFindings, history: TrialHistory) -> LostWrites:
         tracker, way = self._tracker, self._ways[ledger.store]
         hops, is_complete = tracker.read_hops()
@@ -229,14 +239,16 @@ class ApplicationWrites:
         outages = (period for period in history.periods if period.is_outage)
         # The way of an older write was not recorded.
         recent = [write for write in ledger.lost if write.began >= self._began]
+        keys = [write.key for write in recent or ledger.lost or ledger.unverified]
         return LostWrites(
-            keys=[write.key for write in recent or ledger.lost or ledger.unverified],
+            keys=keys,
             way=way,
             stopped={service_of(node) for period in outages for node in period.services},
             hops=hops if is_complete and recent else None,
             holders=tracker.find_holders(way.files),
             losses=self.losses,
             shrunk=[file for file, size in sizes.items() if size < self._sizes.get(file, 0)],
+            files_with_last=self._find_files_with(keys[-1], way),
             has_lost_old=any(write.stage is TrialStage.BASELINE for write in ledger.lost),
             had_full_disk=any(period.kind == "FullDisk" for period in history.periods),
             harmed_stores={

@@ -33,6 +33,8 @@ class LostWrites:
     """What a power failure has taken from each container."""
     shrunk: Collection[KeptFile] = ()
     """The files that keep writes, and are shorter than before the trial."""
+    files_with_last: Collection[KeptFile] = ()
+    """The files that keep writes, and still have the last of the keys."""
     has_lost_old: bool = False
     had_full_disk: bool = False
     harmed_stores: Collection[str] = ()
@@ -155,6 +157,8 @@ class LostWrites:
         return writes.never_committed(service, store, was_store_stopped=store in self.stopped)
 
     def _unwritten(self) -> Cause | None:
+        for kept in self.files_with_last:
+            return writes.writes_not_passed_on(_path_of(kept))
         for kept in () if self._row else self.way.files[:1]:
             file = _path_of(kept)
             if kept.place is Place.MOUNT:
