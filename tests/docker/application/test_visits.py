@@ -79,7 +79,6 @@ def test_a_login_that_breaks_after_a_restart_is_named(start, project):
     cluster = start(services, DESCRIPTION, volumes=["data"], budget_s=5)
     with pytest.raises(TrialFailed, match="`POST /login` in line 7 of visit.yaml") as failure:
         passes(cluster, Kill("web"))
-    print(failure.value)
     assert list(map(str, risks_behind(failure.value))) == ["no recovery"]
     assert notebook.PASSWORD not in str(failure.value)
 
@@ -124,7 +123,6 @@ def test_a_setting_that_a_refused_save_empties_is_lost(start, project):
     services = notebook_with(project, notebook.SETTING, SETTING_IN_FILE.format(in_place=True))
     cluster = start(services, DESCRIPTION, volumes=["data"])
     message = failure_of(cluster, FullDisk("web"))
-    print(message)
     assert "OLD DATA" in message
     assert "/data/setting" in message
 
@@ -155,7 +153,9 @@ Notebook.setting = property(lambda _: run("select value from settings")[0][0])
 def test_an_edited_row_is_no_damage_to_old_data(start, project):
     """The rows of SQLite are compared before and after each fault."""
     services = notebook_with(project, notebook.SETTING, SETTING_IN_SQLITE)
-    passes(start(services, DESCRIPTION, volumes=["data"]), Reboot())
+    cluster = start(services, DESCRIPTION, volumes=["data"])
+    assert not cluster.missing_writes("web")
+    passes(cluster, Reboot())
 
 
 # -- a broker without a driver ---------------------------------------------------------------------
@@ -228,7 +228,6 @@ def test_a_drafted_test_finds_a_worker_that_stops_receiving(project):
     output = project.run(
         "pytest chaos-tests -k killed_service_loses_no_write_in_broker", exit_codes=[1]
     )
-    print(output)
     assert "acknowledged writes are missing" in output
     assert "still in /data/jobs of broker" in output
 
@@ -264,7 +263,6 @@ def test_the_proof_is_repeated_on_the_running_copy_after_an_edit(project):
         process.stdin.write("\n")
         process.stdin.close()
         rest = process.stdout.read()
-    print(visit, commands, rest)
     assert "`POST /notes` in line 11 of visit.yaml got a reply without JSON with key" in visit
     assert "each write replaces the one before" in commands
     assert (rest.count("proven  "), process.returncode) == (2, 0)

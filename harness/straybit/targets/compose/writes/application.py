@@ -83,6 +83,8 @@ class ApplicationWrites:
         by_key = tracker.find_holders(files)
         finished = survey.keys.acknowledged[:-1]  # a worker may yet acknowledge the last
         holders = {holder for key in finished for holder in by_key.get(key, ())}
+        if not (holders or backlog.has_workers):  # of several edits, only the last is anywhere
+            holders = by_key.get(survey.keys.acknowledged[-1], set())
         used = {holder.store for holder in holders}
         files = [one for one in files if one.role is not FileRole.SQLITE or one.path in used]
         files = without_logs(files, has_holders=bool(holders))
