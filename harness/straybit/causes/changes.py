@@ -110,8 +110,8 @@ class StoreFlag(msgspec.Struct, frozen=True, tag="flag"):
 
     @property
     def setting(self) -> str:
-        """The line in the service. Only the user knows where the server is started."""
-        return f"# start the server with: {' '.join(self.arguments)}"
+        """The line in the service. The dots stand for its present command."""
+        return f"command: ... {' '.join(self.arguments)}"
 
 
 Change = (

@@ -62,7 +62,7 @@ def replace_all(project):
 
 
 def test_redis_without_appendonly_keeps_its_keys(project):
-    """They are in no snapshot yet, and the password is in the line that changes."""
+    """One is in no snapshot yet, and the password is in the line that changes."""
     password = "larch-7Qx2"
     command = f"redis-server --dir /data --requirepass {password}"
     health = {"test": "redis-cli ping", "interval": "1s"}
@@ -70,7 +70,8 @@ def test_redis_without_appendonly_keeps_its_keys(project):
     project.write({"db": {**server, "healthcheck": health, **POLICY}}, volumes={"data": {}})
     project.run("docker compose up --wait")
     client = f"docker compose exec -T -e REDISCLI_AUTH={password} db redis-cli"
-    project.run(f"{client} mset a apple b birch c cedar")
+    for request in ("mset a apple b birch", "save", "set c cedar"):
+        project.run(f"{client} {request}")
 
     output, command = fail(project, "killed_node")
     reports = [path for path in (project.folder / "report").rglob("*") if path.is_file()]
