@@ -25,6 +25,8 @@ class Move(msgspec.Struct, frozen=True, kw_only=True):
     reason: str = ""
     kept: dict[str, int] = {}
     """The number of the user's own items that were found again, by noun."""
+    counted: dict[str, int] = {}
+    """The same for items that were only counted, since reading them would take them away."""
     emptied_caches: tuple[str, ...] = ()
     """The stores that are described as caches, and have lost data."""
     uncompared: tuple[str, ...] = ()

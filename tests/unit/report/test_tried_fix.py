@@ -131,3 +131,11 @@ def test_a_harmful_fix_withdraws_its_remedies_and_steps(tmp_path):
             assert "web has no policy" in text
             assert "give it one" not in text
             assert "docker cp" not in text
+
+
+def test_messages_that_were_only_counted_are_data_too():
+    """A queue cannot be read without taking them."""
+    move = Move(result=MoveResult.KEEPS_DATA, counted={"message": 3})
+    assert list(describe_fix(TriedFix(move=move, tests=(PASSED,)))) == [
+        "Tried on a copy: your 3 messages (only counted) are kept, and the test passes."
+    ]

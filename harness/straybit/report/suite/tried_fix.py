@@ -49,10 +49,12 @@ def _summarize(fix: TriedFix) -> str:
 
 
 def _describe_data(move: Move) -> str:
-    if not move.kept:
+    amounts = [count_of(count, noun) for noun, count in move.kept.items()]
+    amounts += (f"{count_of(count, noun)} (only counted)" for noun, count in move.counted.items())
+    if not amounts:
         return "there was no data of yours to compare"
-    amounts = join_phrases([count_of(count, noun) for noun, count in move.kept.items()])
-    return f"your {amounts} {'is' if sum(move.kept.values()) == 1 else 'are'} kept"
+    total = sum(move.kept.values()) + sum(move.counted.values())
+    return f"your {join_phrases(amounts)} {'is' if total == 1 else 'are'} kept"
 
 
 def _describe_passes(passed: Sequence[RepeatedTest], total: int) -> str:

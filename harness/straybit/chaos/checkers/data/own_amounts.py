@@ -23,6 +23,17 @@ def count_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
     return dict(+counts)
 
 
+def count_unread_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
+    """Count the items that are only known to be all there, like the messages in a queue."""
+    counts = Counter[str]()
+    for check in checks:
+        for change in check.changes:
+            may_lack_any = change.missing or change.shrunk_by or change.is_gone or change.why_unread
+            if change.nodes and not (change.compared or may_lack_any):
+                counts[check.item] += change.size or 0
+    return dict(+counts)
+
+
 def find_possible_losses(history: TrialHistory) -> tuple[str, ...]:
     """Return the stores and services that lack data, although that is no proven harm."""
     owners = (check.owner for check in history.own_data if _may_have_lost(check, history))

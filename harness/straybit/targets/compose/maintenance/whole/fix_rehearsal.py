@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.checkers.data.catalog import record_data
+from straybit.chaos.checkers.data.own_amounts import count_unread_items
 from straybit.chaos.checkers.data.protocol import Risk
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.gaps import find_unread, require_no_gaps
@@ -55,6 +56,7 @@ def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValu
     return Move(
         result=MoveResult.KEEPS_DATA,
         kept=check.own_compared or {},
+        counted=count_unread_items(trial.history.own_data),
         emptied_caches=check.emptied_caches,
         uncompared=_list_uncompared(fault, trial.history),
     )
