@@ -152,6 +152,7 @@ def _run_script(
 ) -> None:
     say("Running the command. Its localhost is the copy.")
     recorder.run(script, proxy)
+    say("")  # its output may not end with a line break
 
 
 def _browse(
