@@ -13,6 +13,10 @@ from urllib.parse import unquote, urlsplit
 from straybit_faults.visit.records import Expect, Take
 from straybit_faults.visit.templates import fill
 
+MAX_EXCERPT_LENGTH = 2000
+
+_MARKUP = re.compile(r"<(script|style)\b.*?</\1>|<[^>]*>", re.DOTALL | re.IGNORECASE)
+_MAX_SCANNED_LENGTH = 50_000
 _DECODERS: Mapping[str, Callable[[str], str]] = {
     "": str,
     "html": html.unescape,
@@ -60,6 +64,12 @@ def find_mismatch(reply: Reply, expect: Expect, values: Mapping[str, str]) -> st
 
 def _describe_status(status: int | str, redirection: str) -> str:
     return f"{status} to {redirection}" if redirection else str(status)
+
+
+def excerpt_of(text: str) -> str:
+    """Return the first words of a reply, without its markup."""
+    words = _MARKUP.sub(" ", text[:_MAX_SCANNED_LENGTH]).split()
+    return " ".join(words)[:MAX_EXCERPT_LENGTH]
 
 
 def take_value(take: Take, reply: Reply, values: Mapping[str, str]) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 
@@ -15,15 +14,11 @@ from yarl import URL
 from straybit_faults.visit.bodies import build_body, build_path
 from straybit_faults.visit.protocol import Stop, VisitError
 from straybit_faults.visit.records import Request, Section, Visit
-from straybit_faults.visit.replies import Reply, find_mismatch, take_value
+from straybit_faults.visit.replies import Reply, excerpt_of, find_mismatch, take_value
 from straybit_faults.visit.templates import fill
 
 REQUEST_TIMEOUT_S = 10.0
 MAX_REPLY_BYTES = 32 * 10**6
-MAX_EXCERPT_LENGTH = 2000
-
-_MARKUP = re.compile(r"<(script|style)\b.*?</\1>|<[^>]*>", re.DOTALL | re.IGNORECASE)
-_MAX_SCANNED_LENGTH = 50_000
 
 
 class Session:
@@ -151,9 +146,3 @@ def _describe(error: Exception, address: str) -> str:
     if isinstance(error, aiohttp.ClientError):
         return "got a reply that is cut short, or is not HTTP"
     return f"failed: {error}"
-
-
-def excerpt_of(text: str) -> str:
-    """Return the first words of a reply, without its markup."""
-    words = _MARKUP.sub(" ", text[:_MAX_SCANNED_LENGTH]).split()
-    return " ".join(words)[:MAX_EXCERPT_LENGTH]

@@ -31,8 +31,7 @@ from straybit.targets.compose.writes.clients import (
 )
 from straybit_faults.visit.protocol import Stop
 from straybit_faults.visit.records import Visit
-from straybit_faults.visit.replayer import Replayer
-from straybit_faults.visit.session import excerpt_of
+from straybit_faults.visit.replies import excerpt_of
 
 PATIENCE_S = 20.0
 """How long the first write may take to show."""
@@ -109,6 +108,8 @@ def prove_visit(
 
     Raises ProofError and TargetError.
     """
+    from straybit_faults.visit.replayer import Replayer  # noqa: PLC0415 - test runs need no aiohttp
+
     if isinstance(visit, Visit):
         visit = parse_visit(dump_visit(visit), Path("visit.yaml"))
     with closing(Replayer(visit.visit, visit.choose_variables(variables), via=via)) as replayer:
