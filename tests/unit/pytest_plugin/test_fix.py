@@ -1,7 +1,7 @@
 """What a run holds back until its fix is tried, and how it reads the results of the second run."""
 
 from straybit.causes.kinds import CauseKind
-from straybit.causes.records import Cause, Remedy
+from straybit.causes.records import Cause, Defect, Remedy
 from straybit.causes.starts import no_restart_policy
 from straybit.chaos.errors import TrialFailed
 from straybit.journal.fixes import Move, MoveResult
@@ -19,7 +19,9 @@ NO_SYNC = Cause(kind=CauseKind.UNSYNCED_FILE, evidence="it never syncs.", remedy
 def test_a_message_keeps_only_the_remedies_that_no_fix_tries():
     """The short answer still gets them all."""
     failure = TrialFailed("It is down.")
-    failure.add_advice(NO_POLICY, NO_SYNC, f"{TITLE}:\n    docker cp")
+    steps = f"{TITLE}:\n    docker cp"
+    defect = Defect(sentence="Nothing comes back.", risk="no recovery", advice=[NO_POLICY, steps])
+    failure.add_advice(NO_POLICY, NO_SYNC, steps, defect)
 
     hold_back_remedies(failure)
 

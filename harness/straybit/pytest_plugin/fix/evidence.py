@@ -63,19 +63,20 @@ def hold_back_remedies(failure: BaseException) -> None:
     The steps that save the data are left out, too.
     """
     if isinstance(failure, TrialFailed) and failure.advice:
-        failure.reword_advice(*map(_in_defect, _without_steps(failure.advice_parts)))
+        failure.reword_advice(*_reword(failure.advice_parts))
 
 
-def _without_steps(advice: Iterable[Advice | Defect]) -> Iterator[Advice | Defect]:
+def _reword(advice: Iterable[Advice | Defect]) -> Iterator[Advice | Defect]:
     for part in advice:
-        if not (isinstance(part, str) and part.startswith(saving_steps.TITLE)):
-            yield part
+        if isinstance(part, Defect):
+            own = (_point_to_answer(one) for one in part.advice if not _is_steps(one))
+            yield replace_members(part, advice=list(own))
+        elif not _is_steps(part):
+            yield _point_to_answer(part)
 
 
-def _in_defect(part: Advice | Defect) -> Advice | Defect:
-    if isinstance(part, Defect):
-        return replace_members(part, advice=list(map(_point_to_answer, part.advice)))
-    return _point_to_answer(part)
+def _is_steps(part: Advice) -> bool:
+    return isinstance(part, str) and part.startswith(saving_steps.TITLE)
 
 
 def _point_to_answer(part: Advice) -> Advice:
