@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import secrets
 import select
 import shlex
 import shutil
@@ -36,11 +37,10 @@ from straybit.targets.compose.recording.listing import VISITS, with_visit
 from straybit.targets.compose.recording.proxy import RecordingProxy
 from straybit.targets.compose.recording.recorder import Recorder
 from straybit.targets.compose.session import read_description
-from straybit.targets.compose.writes.proof import Proof, new_ids
+from straybit.targets.compose.writes.proof import Proof
 from straybit_faults.client import ProxyError
 
 POLL_INTERVAL_S = 0.2
-WORD_LENGTH = 8
 NO_BROWSER = "none"
 
 
@@ -94,7 +94,7 @@ def command(
             application=application,
             description=read_description(application, Description(), say),
             copies=copies,
-            word=f"bit{next(new_ids())[-WORD_LENGTH:]}",
+            word=f"stray{secrets.token_hex(3)}",
             names=[host.lower() for host in hosts],
             say=say,
         )
