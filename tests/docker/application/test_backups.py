@@ -143,7 +143,8 @@ def test_the_drafted_backup_of_files_and_sqlite_restores(project):
 
     description = without_hashes(project.description.read_text(), "  # backups:\n")
     project.description.write_text(description)
-    project.tests.write_text(without_hashes(project.tests.read_text(), "# import pytest\n"))
+    tests = without_hashes(project.tests.read_text(), "# from straybit import Disaster\n")
+    project.tests.write_text(tests)
     assert "1 passed" in project.run("pytest chaos-tests -k the_backup_restores")
 
 
