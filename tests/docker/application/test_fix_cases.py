@@ -105,7 +105,7 @@ def test_rabbitmq_without_a_host_name_keeps_its_waiting_messages(project):
 
     def in_web(source):
         script = shlex.quote(OPEN_CHANNEL + source)
-        return project.run(f"docker compose exec -T web python -c {script}").split()
+        return project.run(f"docker compose exec -T web python -W ignore -c {script}").split()
 
     in_web(PLACE_ORDERS)
     _, command = fail(project, "down_and_up")
