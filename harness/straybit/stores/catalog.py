@@ -8,6 +8,7 @@ containers untested.
 from __future__ import annotations
 
 import re
+import threading
 from collections.abc import Mapping
 from functools import cache
 from importlib import import_module
@@ -22,6 +23,8 @@ from straybit.stores.driver import Driver
 from straybit.stores.facts import KnownStore
 
 GROUP = "straybit.stores"
+_DECODING = threading.Lock()
+"""msgspec may crash the process if two threads decode a type for the first time."""
 
 
 class _Folder(NamedTuple):
@@ -80,7 +83,8 @@ def _folders() -> tuple[_Folder, ...]:
 def _read_facts(package: str) -> KnownStore:
     try:
         text = files(package).joinpath("facts.toml").read_text(encoding="utf-8-sig")
-        return msgspec.toml.decode(text, type=KnownStore)
+        with _DECODING:
+            return msgspec.toml.decode(text, type=KnownStore)
     except Exception as error:  # this imports another project's package
         raise TargetError(
             f"facts.toml of the store {package} cannot be read: {error}. "
