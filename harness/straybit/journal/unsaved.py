@@ -2,10 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 
 import msgspec
 from msgspec.structs import replace
+
+DISPOSABLE = re.compile(
+    r"^/(dev|run|var/run|var/cache)(/|$)"  # the file system standard lets these be emptied
+    r"|/(__pycache__|hsperfdata_|docker-init|\.s\.PGSQL\.)"  # bytecode, the JVM, `init`, a socket
+    r"|[^/]\.(pid|sock)$"
+)
+"""Matches the paths that are not worth saving. `grep -E` must understand it, too."""
 
 
 class UnsavedPath(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -36,6 +44,8 @@ class UserContainer(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     """Whether `docker cp` fails for it, since the path of a mount has an absolute link."""
     lenders: tuple[str, ...] = ()
     """The services whose namespaces it uses."""
+    mounts: tuple[str, ...] = ()
+    """Its mount points."""
 
 
 class PendingUpdate(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

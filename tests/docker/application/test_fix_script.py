@@ -133,3 +133,30 @@ def test_redis_keeps_its_keys_wherever_its_password_is(project, apply):
     assert ask_all("get price") == ["19.99"] * 3
     assert PASSWORD not in SCRIPT.read_text()
     assert PATCH.stat().st_mode & 0o077 == 0
+
+
+def test_files_that_are_newer_than_the_script_are_not_lost(project, monkeypatch):
+    """A later file in a saved folder is kept. One in a new folder makes the script refuse."""
+    monkeypatch.chdir(project.folder)
+    project.write({"web": IDLE | {"volumes": ["data:/data"]}}, volumes={"data": {}})
+    project.run("docker compose up --wait")
+    in_container(project, "web-1", "mkdir '/opt/a (1)' && echo old >'/opt/a (1)/old'")
+    with closing(find_engine()) as engine:
+        application = Application(engine)
+        unsaved = replace(read_original(application).find_unsaved(), pending=())
+        offer = prepare_offer(application, Fix((RestartPolicy("web"),)), unsaved)
+    offer.save()
+
+    harmless = "'/opt/a (1)/new' /data/kept /tmp/server.pid"
+    in_container(project, "web-1", f"mkdir /opt/avatars && touch /opt/avatars/one {harmless}")
+    old = inspect(project, "web-1")["State"]
+    refusal = project.run(f"sh -c {shlex.quote(f'! ({offer.command}) 2>&1')}")
+    assert [line for line in refusal.splitlines() if line.startswith("  ")] == [
+        f"  {project.name}-web-1:/opt/avatars/one"
+    ]
+    assert inspect(project, "web-1")["State"] == old
+
+    in_container(project, "web-1", "rm -r /opt/avatars")
+    project.run(f"sh {SCRIPT}")
+    assert inspect(project, "web-1")["State"] != old
+    assert in_container(project, "web-1", "ls '/opt/a (1)'").split() == ["new", "old"]

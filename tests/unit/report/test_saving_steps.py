@@ -135,6 +135,7 @@ def test_the_script_spares_the_other_services(run):
     """Their pending updates stay pending."""
     data = replace(SHOP, pending=(replace(UPDATE, service="auth"),))
     assert run(data, OF_WEB) == [
+        "diff|shop-web-1",
         "compose|stop|web",
         "cp|shop-web-1:/srv/it's $(here)|-",
         "compose|up|--no-start|--no-deps|web",
@@ -173,7 +174,8 @@ def test_the_script_keeps_replicas_and_stopped_services_as_they_are(run):
     """A service in the network of a replaced one gets a new container, too."""
     others = (container("web", 2), container("vpn", lenders=("web",), is_running=False))
     calls = run(replace(SHOP, containers=(*SHOP.containers, *others)), OF_WEB)
-    assert calls[2] == "compose|up|--no-start|--no-deps|--scale=web=2|web|vpn"
+    assert calls[:3] == ["diff|shop-web-1", "diff|shop-web-2", "diff|shop-vpn-1"]
+    assert calls[5] == "compose|up|--no-start|--no-deps|--scale=web=2|web|vpn"
     assert calls[-1] == "compose|up|-d|--no-recreate|--no-deps|--scale=web=2|web"
 
 
@@ -195,7 +197,7 @@ def test_the_script_ends_at_a_failed_step(run, capfd, fails, last, advice):
     assert calls[-1] == last
     message = capfd.readouterr().err
     assert advice in message
-    assert run(data, fix) == []
+    assert run(data, fix) == ["diff|shop-web-1"]
     resumed = run(data, fix, first=message.rpartition("go on with: sh apply.sh ")[2].strip())
-    first, *_, final = (call for call in resumed if not call.startswith("inspect"))
+    first, *_, final = (call for call in resumed if not call.startswith(("inspect", "diff")))
     assert (first, final) == (last, "compose|up|-d|--no-recreate|--no-deps|web")

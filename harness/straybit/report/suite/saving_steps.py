@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from straybit.causes.changes import HostName, PinnedImage, StoreCommand
 from straybit.causes.fix import Fix
 from straybit.journal.unsaved import PendingUpdate, UnsavedData, UserContainer
+from straybit.report.suite.later_files import write_check
 from straybit.report.suite.saving_commands import (
     FOLDER,
     Stage,
@@ -138,6 +139,7 @@ def write_script(unsaved: UnsavedData, fix: Fix) -> str:
         lines += ["", f'if [ "${CONSENT}" != yes ]; then']
         lines += [f"  printf '%s\\n' {shlex.quote(sentence)} >&2" for sentence in refusal]
         lines += ["  exit 1", "fi"]
+    lines += write_check(unsaved, find_replaced(unsaved, fix))
 
     commands = list_commands(unsaved, fix)
     advice = dict(_AFTER_FAILURE)

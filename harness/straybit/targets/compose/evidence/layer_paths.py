@@ -6,16 +6,11 @@ from collections import defaultdict
 from collections.abc import Callable, Collection
 from pathlib import PurePosixPath
 
+from straybit.journal.unsaved import DISPOSABLE
 from straybit.targets.compose.containers.layer import Layer
 
 MAX_SEPARATE = 4
 """How many new entries of a folder are saved one by one. With more, it is saved as a whole."""
-
-_DISPOSABLE_FOLDERS = ("/dev", "/run", "/var/run", "/var/cache")
-"""The folders that the file system standard allows to be emptied."""
-_DISPOSABLE_NAMES = ("__pycache__", "hsperfdata_", "docker-init", ".s.PGSQL.")
-"""The prefixes of disposable files: Python's cache, JVM counters, `init: true`, a socket."""
-_DISPOSABLE_ENDINGS = (".pid", ".sock")
 
 
 def choose_paths(
@@ -34,7 +29,7 @@ def choose_paths(
 
     by_parent: dict[PurePosixPath, set[str]] = defaultdict(set)
     for file in map(PurePosixPath, layer.files):
-        if not (_is_disposable(file) or any(map(file.is_relative_to, mounts))):
+        if not (DISPOSABLE.search(str(file)) or any(map(file.is_relative_to, mounts))):
             outermost = [file, *(parent for parent in file.parents if parent in new)][-1]
             by_parent[outermost.parent].add(str(outermost))
 
@@ -49,9 +44,3 @@ def choose_paths(
             is_whole = parent not in around_code and not all(map(is_folder, entries))
         paths += [str(parent)] if is_whole else entries
     return sorted(paths)
-
-
-def _is_disposable(file: PurePosixPath) -> bool:
-    has_such_name = any(part.startswith(_DISPOSABLE_NAMES) for part in file.parts)
-    is_in_such_folder = any(map(file.is_relative_to, _DISPOSABLE_FOLDERS))
-    return has_such_name or is_in_such_folder or file.suffix in _DISPOSABLE_ENDINGS

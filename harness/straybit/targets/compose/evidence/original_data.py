@@ -68,6 +68,7 @@ class OriginalContainer:
             is_in_memory=is_in_memory,
             refuses_copy=self.refuses_copy,
             lenders=self.lenders,
+            mounts=tuple(sorted(self.mounts)),
         )
 
     def list_unsaved(self, folders: Iterable[str]) -> Iterator[UnsavedPath]:
