@@ -65,7 +65,9 @@ def test_the_sentence_claims_only_what_was_shown(tests, lines, is_offered):
     assert fix.is_offered == is_offered
 
 
-@pytest.mark.parametrize("result", set(MoveResult) - {MoveResult.KEEPS_DATA, MoveResult.NO_DATA})
+@pytest.mark.parametrize(
+    "result", sorted(set(MoveResult) - {MoveResult.KEEPS_DATA, MoveResult.NO_DATA})
+)
 def test_passing_tests_alone_do_not_offer_a_fix(result):
     """A copy that has lost its data passes them, too."""
     fix = TriedFix(move=Move(result=result, reason="Why."), tests=(PASSED,))
