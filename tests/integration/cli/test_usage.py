@@ -189,8 +189,8 @@ def test_every_command_has_a_help_text(straybit, command):
         (["demo", "--out", "/dev/null/nope/run"], "/dev/null/nope"),
         (["report", "."], ". has no journal.ndjson: name a run's folder"),
         (["list", "colours"], "'colours' is not one of 'scenarios'"),
-        (["explode"], "there is no command 'explode'; choose from init, doctor"),
-        (["demp"], "did you mean 'demo'? Choose from init, doctor"),
+        (["explode"], "there is no command 'explode'; choose from test, init, record"),
+        (["demp"], "did you mean 'demo'? Choose from test, init, record"),
     ],
 )
 def test_a_wrong_word_is_one_clear_line_and_exit_2(straybit, args, says):
