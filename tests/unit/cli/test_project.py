@@ -32,6 +32,7 @@ def test_the_default_files_are_found_from_a_folder_below(monkeypatch):
     assert find() == ("chaos-tests", files)
 
 
+@pytest.mark.docker
 def test_named_files_replace_the_defaults(monkeypatch):
     """An option overrides the shell's COMPOSE_FILE, which overrides that of `.env`."""
     Path(".env").write_text("COMPOSE_FILE=docker-compose.yml:prod.yaml\r\n")

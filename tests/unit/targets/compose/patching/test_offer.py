@@ -20,6 +20,7 @@ def make_offer(root, *changes):
     return Offer(root=root, patch=patch, fix=Fix(patch.written), unsaved=UnsavedData())
 
 
+@pytest.mark.fetched
 @pytest.mark.parametrize("program", ["git", "patch"])
 @pytest.mark.parametrize("current", [".", "chaos tests"])
 def test_the_command_applies_the_patch_to_a_private_file(tmp_path, monkeypatch, program, current):
@@ -40,6 +41,7 @@ def test_the_command_applies_the_patch_to_a_private_file(tmp_path, monkeypatch, 
     assert (root / "compose.yaml").stat().st_mode & 0o777 == 0o600
 
 
+@pytest.mark.fetched
 def test_only_the_private_patch_has_the_lines_around_a_change(tmp_path, monkeypatch):
     """Git ignores it. The lines for the user also show what it lacks."""
     monkeypatch.chdir(tmp_path)

@@ -143,6 +143,7 @@ def test_the_compose_files_of_this_repository_keep_their_meaning():
                 assert "anchor" in reason or "host" in reason, path
 
 
+@pytest.mark.fetched
 @pytest.mark.parametrize("program", PROGRAMS)
 @pytest.mark.parametrize("place", ["no repository", "top", "subfolder"])
 def test_the_diff_gives_the_same_bytes(tmp_path, program, place):
