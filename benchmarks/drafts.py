@@ -42,6 +42,7 @@ from straybit.targets.compose.containers.image import proxy_image
 proxy_image(find_engine(), lambda _: None)
 """
 """Only the first run on a machine builds that image, so it is not timed."""
+NO_FIX = "--straybit-no-fix"
 UPLOAD = "import urllib.request as r; r.urlopen('http://localhost:8000/files', b'hello')"
 HEADER = """\
 | application | straybit | `init` | first failure | the suite | all | ratio | passed, failed |
@@ -116,9 +117,16 @@ APPLICATIONS: Mapping[str, Callable[[], AbstractContextManager[Path]]] = {
 }
 
 
+def options_without_fix(pytest: Path) -> list[str]:
+    """Return the options that keep a red suite from trying a fix. Version 0.10 tries none."""
+    usage = subprocess.check_output([pytest, "--help"], cwd=pytest.anchor, text=True)
+    return [NO_FIX] if NO_FIX in usage else []
+
+
 def time_draft(checkout: Path, folder: Path) -> Run:
     """Draft a new suite, and run it."""
     programs = checkout / ".venv" / "bin"
+    options = options_without_fix(programs / "pytest")
     shutil.rmtree(folder / "chaos-tests", ignore_errors=True)
     began = time.monotonic()
     init = [programs / "straybit", "init", "--file", "compose.yaml"]
@@ -126,7 +134,7 @@ def time_draft(checkout: Path, folder: Path) -> Run:
 
     suite_began = time.monotonic()
     passed, failures_s = 0, []
-    command = [programs / "pytest", "chaos-tests", "--tb=no", "-rN", "--straybit-no-fix"]
+    command = [programs / "pytest", "chaos-tests", "--tb=no", "-rN", *options]
     with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as pytest:
         assert pytest.stdout is not None
         for line in pytest.stdout:
