@@ -27,7 +27,7 @@ def result_schema() -> dict[str, Any]:
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "straybit result.json",
-        "description": "The result of a run; docs/reference/result.md explains every key.",
+        "description": "The result of a run; docs/reference/commands.md explains every key.",
         **schema,
     }
 

@@ -33,7 +33,7 @@ CHECKER_FINDINGS = {
     "hot-keys": "harm to a key of [the mixed workload](../guides/data.md)",
     "messages": "harm to the messages of [a broker](../guides/data.md#brokers)",
     "transactions": "an [anomaly](../guides/data.md#anomalies) that the isolation level rules out",
-    "own-data": "harm to [your own data](../reference/own-data.md)",
+    "own-data": "harm to [your own data](../reference/description.md#your-own-data)",
     "liveness": "a crash or a hang",
     "recovery": "a recovery that was late, or never came",
     "detection": "a check that noticed the fault",

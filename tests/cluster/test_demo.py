@@ -77,7 +77,7 @@ def test_the_demo_ends_well_and_says_where_the_report_is(demo):
 
 
 def test_every_file_of_a_run_is_there(demo):
-    """Each run's folder holds all that docs/reference/result.md promises."""
+    """Each run's folder holds all that docs/reference/commands.md promises."""
     for name in demo["runs"]:
         folder = demo["folder"] / name
         for file in (

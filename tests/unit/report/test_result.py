@@ -310,10 +310,10 @@ def test_the_schema_in_docs_is_current():
 
 
 def test_the_docs_explain_every_key():
-    """docs/reference/result.md has a section for each record of result.json, which lists all its keys."""
+    """docs/reference/commands.md has a section for each record of result.json, which lists all its keys."""
     sections = {
         part.split("\n", 1)[0]: part
-        for part in (DOCS / "reference/result.md").read_text().split("\n### ")
+        for part in (DOCS / "reference/commands.md").read_text().split("\n#### ")
     }
     for name, definition in SCHEMA["result_schema"]()["$defs"].items():
         for key in definition.get("properties", ()):

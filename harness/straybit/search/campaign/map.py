@@ -99,7 +99,7 @@ class TwoByTwo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Map(msgspec.Struct, frozen=True, kw_only=True):
-    """Results of a campaign for one message. docs/reference/result.md explains every key."""
+    """Results of a campaign for one message. docs/reference/commands.md explains every key."""
 
     schema: int = SCHEMA
     message: str

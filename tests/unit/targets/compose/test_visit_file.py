@@ -80,7 +80,7 @@ def test_a_mistake_is_named_with_its_line(old, new, line, words):
 
 def test_the_example_of_the_manual_is_a_visit():
     """It has every section."""
-    page = (Path(__file__).parents[4] / "docs/reference/visit.md").read_text()
+    page = (Path(__file__).parents[4] / "docs/reference/description.md").read_text()
     example = page[page.index("format: 1\n") :].partition("```")[0]
     assert parse_visit(example, FILE).visit.pages[0].expect.shows == ("My first note",)
 
