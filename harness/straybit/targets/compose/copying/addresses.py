@@ -44,9 +44,10 @@ def copy_addresses(services: ComposeServices) -> dict[str, str]:
 
 @contextmanager
 def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[None]:
-    """Set the variables of `docker compose`, and those with the addresses, during the block.
+    """Set environment variables during the block that lead commands to a copy of the application.
 
-    A description that works in place expects its ports, and gets them unless the original runs.
+    They name its compose project and the addresses of its ports. A description that works in place
+    expects the original's ports, so those lead to the copy, too, unless the original runs.
     """
     of_compose = {"COMPOSE_FILE": str(copy.file), "COMPOSE_PROJECT_NAME": copy.project}
     takes_ports = not (services.description.copy or copy.original.summaries(*STARTED))
@@ -73,7 +74,7 @@ def setting(variables: Mapping[str, str]) -> Iterator[None]:
 
 @contextmanager
 def _on_original_ports(services: ComposeServices) -> Iterator[None]:
-    """Forward the ports that the compose file publishes, on the loopback, if they are free."""
+    """Forward the compose file's published ports from localhost to the copy, if they are free."""
     with ExitStack() as stack:
         for name, service in services.application.model["services"].items():
             for port in service.get("ports") or ():

@@ -24,9 +24,9 @@ Member = tuple[tarfile.TarInfo, IO[bytes] | None]
 
 
 class ContainerArchives:
-    """Reads the files of one container as archives.
+    """Reads the files of one container as tar archives, through the Docker API.
 
-    Methods raise EngineError, and the errors of reading.
+    Methods raise EngineError, and the errors of reading a tar stream.
     """
 
     def __init__(self, engine: Engine, id: str) -> None:
@@ -36,7 +36,7 @@ class ContainerArchives:
         """Whether the engine refuses the archive of any path."""
 
     def find_real_paths(self, paths: Collection[str]) -> dict[str, str]:
-        """Return the real path of each of these paths in the container, with links followed."""
+        """Resolve the symbolic links in paths of a container, and return each real path."""
         if not self.must_export:
             return follow_links(self._engine, self._id, paths)
         links = {f"/{one.name}": one.linkname for one, _ in self.export() if one.issym()}
@@ -47,7 +47,7 @@ class ContainerArchives:
         return self._read("export", "/")
 
     def read(self, path: str) -> Generator[Member]:
-        """Yield the entry at a path, and all below it."""
+        """Yield the tar entry of a path in a container, and those of all files below it."""
         if not self.must_export:
             yield from self._read("archive", path)
             return
@@ -55,9 +55,9 @@ class ContainerArchives:
             yield from (one for one in members if f"/{one[0].name}/".startswith(f"{path}/"))
 
     def _read(self, kind: str, path: str) -> Generator[Member]:
-        """Yield the entries of an archive or an export, with their paths from the root.
+        """Download a container's files as a tar stream, and yield its entries with full paths.
 
-        This does not use the SDK, which could not end a download early.
+        This does not use the Docker SDK, which could not end a download early.
         """
         parent = dirname(path).removeprefix("/")
         with self._download(kind, path) as stream, tarfile.open(fileobj=stream, mode="r|") as tar:

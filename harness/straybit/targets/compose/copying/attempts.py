@@ -41,11 +41,10 @@ PRIVILEGES = "A copy runs on private disks. One container gets SYS_ADMIN and loo
 
 
 class CopyStarter:
-    """Starts the copies of one seed.
+    """Starts copies of an application, each filled from the same snapshot of its files.
 
-    A later copy leaves out what the last one had to. A later one has the concessions of the last.
-
-    Methods raise TargetError and BackendError.
+    If a copy only starts without some services or data, later copies leave those out, too. Methods
+    raise TargetError and BackendError.
     """
 
     def __init__(self, seed: Seed, say: Callable[[str], None]) -> None:
@@ -80,9 +79,10 @@ class CopyStarter:
         on_private_disks: bool,
         before_start: Callable[[ApplicationCopy], None],
     ) -> CopyProject:
-        """Start copies until one works, and return it. The caller must close it.
+        """Start a copy of the application, retrying with fewer services or less data if needed.
 
-        `before_start` is called for each attempt. It can begin work while the copy gets healthy.
+        Return the copy that works, which the caller must close. `before_start` is called for each
+        attempt. It can begin work while the copy gets healthy.
         """
         refuse_calls_to_original(self._original.application, description.may_call)
         if description.may_call != self._may_call:  # a service may fail only without those hosts
@@ -116,7 +116,7 @@ class CopyStarter:
     # -- one attempt -------------------------------------------------------------------------------
 
     def _try(self, project: CopyProject, description: Description) -> bool:
-        """Start a copy, and return whether it works. If not, choose the next concessions."""
+        """Start a copy, and return whether it works. If not, choose what the next one omits."""
         with_pid_files = {one.service for one in self._pid_files} - self._original.stores.keys()
         settling = Settling(
             project, must_run=self._must_run(project), with_pid_files=with_pid_files
@@ -148,9 +148,10 @@ class CopyStarter:
         return False
 
     def _must_run(self, project: CopyProject) -> set[str]:
-        """Return the services whose exit means that the copy has failed.
+        """Return the services whose exit means that the copy has failed to start.
 
-        Of an application that is down, any service without data may be a job.
+        If the original is not running, any service without data may be a one-off job that should
+        exit.
         """
         if self._original.running:
             return set(map(service_of, self._original.running))
@@ -166,7 +167,11 @@ class CopyStarter:
         *,
         needed: Collection[str],
     ) -> Concessions | None:
-        """Return the smallest concessions that may let failed containers work, or else None."""
+        """Choose what to leave out of the next copy, so that the failed containers may start.
+
+        That is as little as possible: pid files, services, or all data. Return None if nothing can
+        help.
+        """
         now = self._concessions
         services = set(map(service_of, failed))
         if not (services and self.may_concede):

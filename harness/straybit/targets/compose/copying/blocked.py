@@ -51,15 +51,15 @@ def _list_own_names(containers: Mapping[str, ContainerDetails], model: Model) ->
 
 
 def list_hosts(hosts: list[str]) -> str:
-    """Return the first few hosts as a list for a sentence."""
+    """Join the first few host names with commas, and say how many more there are."""
     more = f", and {len(hosts) - MAX_NAMED} more" if len(hosts) > MAX_NAMED else ""
     return ", ".join(hosts[:MAX_NAMED]) + more
 
 
 def describe_outside_addresses(model: Model, subnets: Iterable[str]) -> Iterator[str]:
-    """Yield a sentence for each outside IP address that a setting names.
+    """Yield a warning for each IP address in a compose file that a sealed copy cannot reach.
 
-    A call to such an address fails before anybody can see it.
+    A call to such an address fails before straybit can see it.
     """
     networks = list(map(IPv4Network, subnets))
     for host, setting in outside_hosts(model).items():

@@ -17,9 +17,10 @@ from straybit.targets.compose.copying.seed import Seed
 
 @dataclass(frozen=True, kw_only=True)
 class ComposeFiles:
-    """Builds the compose files of a copy that starts `wanted`, and lacks what is `left_out`.
+    """Builds a copy's compose files: one for the present application, and one for its update.
 
-    See `CopyModel` and `ServiceFacts` for the other members.
+    The copy starts the services in `wanted`, and lacks those in `left_out`. See `CopyModel` and
+    `ServiceFacts` for the other members.
     """
 
     seed: Seed
@@ -37,7 +38,10 @@ class ComposeFiles:
         return [name for name in self.seed.original.model["services"] if name not in self.left_out]
 
     def find_next_up(self) -> NextUp:
-        """Return the next `up`, with a gap for each new service that the copy must leave out."""
+        """Return what the next `docker compose up` would change in the application.
+
+        The result has a gap for each new service that a copy must leave out.
+        """
         next_up = self.seed.original.next_up
         gaps = list(next_up.gaps)
         for name in (change.service for change in next_up.changes if not change.old_image):
@@ -51,7 +55,10 @@ class ComposeFiles:
         return self._build(self._plan(), self.wanted)
 
     def build_next(self) -> CopyVersion:
-        """Return the version after the next `up`, which must have no gaps."""
+        """Return the copy's compose configuration as the next `docker compose up` makes it.
+
+        Call this only if a copy can rehearse that update without gaps.
+        """
         original, plan = self.seed.original, self._plan()
         facts = {
             name: replace(

@@ -29,9 +29,9 @@ class Match(Enum):
 def match_containers(
     application: Application, model: Model, containers: Mapping[str, ContainerDetails]
 ) -> dict[str, Match]:
-    """Return whether each service's settings are still those of its container.
+    """Return for each service whether its container still matches the compose files.
 
-    `model` is what the files say.
+    `model` is the parsed content of those files.
     """
     matches = dict.fromkeys(containers, Match.UNKNOWN)
     with suppress(EngineError):  # the settings are then compared one by one
@@ -51,9 +51,10 @@ def match_containers(
 
 
 def _with_images_of(containers: Mapping[str, ContainerDetails], model: Model) -> Model:
-    """Return the model with the image names that its containers have.
+    """Return a compose configuration with the image names that the existing containers have.
 
-    The name of the image is part of the hash, but is no setting.
+    The name of the image is part of compose's configuration hash, but should not count as a changed
+    setting.
     """
     services = dict(model["services"])
     for name, container in containers.items():
@@ -72,10 +73,10 @@ def _note_same(
 
 
 def _is_comparable(service: Model, container: ContainerDetails) -> bool:
-    """Return whether a different hash proves that a service's settings have changed.
+    """Return whether a different compose config hash proves that a service's settings changed.
 
-    It may not, since `up` also hashes the ids of other containers, and variables that were set only
-    for it.
+    It may not, since `docker compose up` also hashes the ids of other containers, and variables
+    that were set only for that command.
     """
     actual = container.config.environment
     written = service.get("environment") or {}

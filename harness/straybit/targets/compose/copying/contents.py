@@ -23,9 +23,10 @@ _DEFAULT_FOLDERS = {"secrets": "/run/secrets", "configs": "/"}
 
 @dataclass(frozen=True)
 class ContentVariables:
-    """The variables through which a copy gets the content of `secrets` and `configs`.
+    """The environment variables that give a copy the content of compose `secrets` and `configs`.
 
-    `names` has the new variable by kind and name, and `values` the value of each variable.
+    `names` has the variable's name for each kind and name of an entry, and `values` the value of
+    each variable.
     """
 
     names: Mapping[tuple[str, str], str] = field(default_factory=dict)

@@ -19,17 +19,17 @@ _ON_DISK = ("bind", "volume")
 
 
 class VolumeKeys:
-    """The `volumes` of a compose file, and the further ones that its containers have."""
+    """The volumes that a compose file declares, plus those that only its containers still mount."""
 
     def __init__(self, declared: Model) -> None:
         self.declared = dict(declared)
 
     def find(self, name: str) -> str:
-        """Return the key of the engine's volume with this name, or an empty string."""
+        """Return the compose file's key for a Docker volume's name, or an empty string."""
         return next((key for key, one in self.declared.items() if one.get("name") == name), "")
 
     def declare(self, name: str) -> str:
-        """Return the key of the engine's volume with this name, which is added if necessary."""
+        """Return the compose file's key for a Docker volume, and declare it if it has none."""
         key = self.find(name) or f"straybit-earlier-{len(self.declared)}"
         self.declared.setdefault(key, {"name": name, "external": True})
         return key
@@ -38,7 +38,7 @@ class VolumeKeys:
 def mounts_as_created(
     service: Model, container: ContainerDetails, image: Model, volumes: VolumeKeys
 ) -> list[Model]:
-    """Return the `volumes` of a service that give it the mounts of its container.
+    """Return the compose `volumes` entries that reproduce the mounts of a service's container.
 
     `image` is the `Config` of the container's image.
     """
@@ -59,7 +59,10 @@ def mounts_as_created(
 
 
 def list_changed_mounts(old: Model, new: Model, volumes: Model) -> Iterator[MountChange]:
-    """Yield each mount in which two versions of a service differ. Both have these `volumes`."""
+    """Yield each mount that differs between an old and a new compose definition of a service.
+
+    `volumes` has the top-level volume declarations of both.
+    """
     old_entries, new_entries = _by_point(old), _by_point(new)
     for point in sorted(old_entries.keys() | new_entries.keys()):
         before, after = old_entries.get(point), new_entries.get(point)

@@ -29,7 +29,10 @@ Setting = tuple[str, Any]
 
 
 def settings_as_created(service: Model, container: ContainerDetails, image: Config) -> Model:
-    """Return the keys to replace in a service, so that it gives this container on this image."""
+    """Return the compose settings to override so that a service matches its existing container.
+
+    `image` has the defaults of the container's image.
+    """
     settings = dict(_compare_program(service, container.config, image))
     settings.update(_compare_host(service, container))
     environment = _environment_as_created(service, container.config, image)

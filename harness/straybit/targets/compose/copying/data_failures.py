@@ -28,9 +28,9 @@ def find_data_failures(
     *,
     blocked: Collection[str],
 ) -> Iterator[tuple[str, str]]:
-    """Yield the name and the explanation of each container whose data may be to blame.
+    """Yield the name and an explanation for each container that may have failed on its own data.
 
-    `blocked` has the services whose calls the seal has blocked. Raises EngineError.
+    `blocked` has the services whose outside calls the sealed copy has blocked. Raises EngineError.
     """
     for name, container in failed.items():
         # One that is only slow or unhealthy may be recovering, or the machine may be busy.
@@ -49,9 +49,9 @@ def _works(original: Original, name: str) -> bool:
 
 
 def _may_blame_copying(original: Original, name: str, log: str) -> bool:
-    """Return whether the copying, and not the data, may be why a container has failed.
+    """Return whether a copy's container may have failed from being copied, and not from its data.
 
-    A copy has other addresses, and gets back the files that were deleted from an image.
+    A copy has other IP addresses, and gets back the files that were deleted from an image.
     """
     addresses = (address for one in original.running.values() for address in one.addresses)
     if any(re.search(rf"\b{re.escape(address)}\b", log) for address in addresses):

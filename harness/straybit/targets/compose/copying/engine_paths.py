@@ -29,7 +29,7 @@ def is_name_of(reported: str, path: str) -> bool:
 
 
 def would_be_created(path: str, info: Mapping[str, Any]) -> bool:
-    """Return whether a path is missing, and the engine with this `info` would create it.
+    """Return whether mounting a missing host path would make the Docker engine create it.
 
     Docker Desktop on Windows does that even for `--mount` (docker/for-win 10422 and 11958).
     Its engine sees the files of WSL, but not those of a container in which straybit may run.

@@ -31,7 +31,7 @@ class PidFile(NamedTuple):
 
 
 def list_pid_files(seed: Seed) -> Iterator[PidFile]:
-    """Yield the pid files in all layers and writable mounts of a seed."""
+    """Yield the pid files in the snapshot of an application's containers and writable mounts."""
     for name, traces in seed.layer_traces.items():
         yield from (PidFile(service_of(name), path) for path in traces.pid_files)
     for one in seed.parts:
@@ -44,7 +44,7 @@ def _as_seen(part: Part, path: str) -> set[PidFile]:
 
 
 def _is_needed_early(one: SeededPart) -> bool:
-    """Return whether a part's volume must be filled before the containers are created.
+    """Return whether a copy's volume must get its files before the containers are created.
 
     The engine fills an empty volume from the image, and refuses a missing file or `subpath`.
     """
@@ -53,9 +53,9 @@ def _is_needed_early(one: SeededPart) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Filling:
-    """Fills the volumes and containers of one copy from the seed.
+    """Fills the volumes and containers of one copy from the snapshot of the original's files.
 
-    Methods raise EngineError. `subnets` has the new range of each old one.
+    `subnets` maps each IP range of the original to that of the copy. Methods raise EngineError.
     """
 
     seed: Seed
@@ -70,16 +70,19 @@ class Filling:
         return [one for one in self.seed.parts if self.has_data or not one.is_data]
 
     def fill_early(self, volumes: Mapping[str, str]) -> None:
-        """Fill the volumes that must be ready before the containers. `volumes` are by key."""
+        """Copy files into those volumes that need them before the containers are created.
+
+        `volumes` maps each volume's key in the compose file to its Docker name.
+        """
         early = (one for one in self._parts if _is_needed_early(one) and one.part.key in volumes)
         self.fill({volumes[one.part.key]: one for one in early})
 
     def list_late(
         self, volumes: Mapping[str, str], containers: Mapping[str, ContainerDetails]
     ) -> dict[str, SeededPart]:
-        """Return the part for each volume that is filled after the containers are created.
+        """Return the files for each volume that is filled after the containers are created.
 
-        On a private disk, it is then written only once.
+        Filling a volume that late means that it is written only once on a private disk.
         """
         late = (one for one in self._parts if not _is_needed_early(one) and one.part.key in volumes)
         named = {volumes[one.part.key]: one for one in late}
@@ -101,7 +104,10 @@ class Filling:
     def fill_layers(
         self, containers: Mapping[str, ContainerDetails], added: Mapping[str, Collection[str]]
     ) -> None:
-        """Give the containers their own files. Some of those go into an `added` volume."""
+        """Copy the files of each original container's writable layer into the copy's container.
+
+        Files below a mount point are skipped, unless the mount is one of the `added` volumes.
+        """
         if not self.has_data:
             return
         for name in self.seed.layers.keys() & containers.keys():
@@ -119,7 +125,7 @@ class Filling:
             )
 
     def fill(self, parts: Mapping[str, SeededPart]) -> None:
-        """Fill each of these volumes with its part of the seed."""
+        """Fill each of a copy's volumes with its files from the snapshot of the original."""
         if not parts:
             return
         mounts = [f"--mount=src={self.seed.volume},dst={protocol.SEED},volume-nocopy,readonly"]
@@ -142,7 +148,7 @@ class Filling:
     def grant_access(
         self, containers: Mapping[str, ContainerDetails], volumes: Mapping[str, str]
     ) -> None:
-        """Let a service write to the copy of each folder if it could write to the original."""
+        """Let each service write to a copied folder if it could write to the original folder."""
         engine = self.seed.original.application.engine
         for part in self.seed.plan.parts.values():
             for use in () if part.source.is_volume else part.uses:

@@ -17,9 +17,10 @@ class NoRoomError(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Load:
-    """The size of a part or a layer of the seed, and how many `copies` a disk must hold.
+    """The disk space that the files of one volume, folder or container need when they are copied.
 
-    `largest` has the sizes of the files that may be left out, and `omitted` of those that are.
+    The disk must hold `size` bytes, `copies` times. `largest` has the sizes of the files that may
+    be left out, and `omitted` of those that are.
     """
 
     size: int
@@ -28,7 +29,7 @@ class Load:
     omitted: Mapping[str, int] = field(default_factory=dict)
 
     def without(self, paths: Collection[str]) -> Load:
-        """Return this load without some of its largest files."""
+        """Return the disk space that is needed once the files at `paths` are left out."""
         sizes = {path: self.largest[path] for path in paths}
         return Load(
             size=self.size - sum(sizes.values()),
@@ -39,12 +40,15 @@ class Load:
 
 
 def count_bytes(loads: Iterable[Load]) -> int:
-    """Return the room that some loads need."""
+    """Return the bytes of disk space that all copies of the given sets of files need."""
     return sum(load.size * load.copies for load in loads)
 
 
 def omit_largest(loads: Mapping[str, Load], room: int) -> dict[str, Load]:
-    """Leave out the fewest, largest files that let the loads fit. Raises NoRoomError."""
+    """Choose the fewest, largest files to leave out of a copy so that it fits into `room` bytes.
+
+    Raises NoRoomError.
+    """
     files = sorted(
         (size * load.copies, name, path)
         for name, load in loads.items()
@@ -62,7 +66,10 @@ def omit_largest(loads: Mapping[str, Load], room: int) -> dict[str, Load]:
 
 
 def describe_omitted(service: str, point: str, sizes: Mapping[str, int]) -> Gap:
-    """Return the gap of the files that a service lacks. Their paths count from `point`."""
+    """Return the gap that names the files which a service lacks in the copy for want of space.
+
+    Their paths are relative to the mount point `point`.
+    """
     paths = [join(point, path) for path in sizes]
     place = commonpath(paths)
     size = format_size(sum(sizes.values()))

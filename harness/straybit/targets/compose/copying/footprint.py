@@ -23,7 +23,7 @@ MAX_START_S = 30.0
 
 
 class Footprint(msgspec.Struct, frozen=True, kw_only=True):
-    """The resources that one copy takes, and those that the engine has free.
+    """The memory, disk and CPU that one copy of an application needs, and what Docker has free.
 
     Sizes are in bytes. What is free has been measured while the first copy was running.
 
@@ -47,7 +47,7 @@ class Footprint(msgspec.Struct, frozen=True, kw_only=True):
     def limit(self, wanted: int, *, is_automatic: bool, busy_cores: float = 0.0) -> tuple[int, str]:
         """Return how many copies may run at once, and the reason if that is fewer than `wanted`.
 
-        A number that the user has chosen only yields to memory, disk and address ranges.
+        If the user has chosen the number, only a lack of memory, disk or IP ranges reduces it.
         """
         memory = self.memory * MEMORY_GROWTH + HARNESS_BYTES
         spare_memory = self.free_memory + self.memory - MEMORY_RESERVE_BYTES

@@ -48,8 +48,8 @@ Where services have fixed addresses, all other containers take theirs from the l
 class Gate:
     """The networks of a sealed copy, and the container through which straybit reaches them.
 
-    Call `open` first. The guardian must remove the run that `labels` name. The gate's container is
-    also the visitor, in which the user's commands can run. Methods raise EngineError.
+    That container, the gate, is also the visitor, in which the user's commands can run. Call `open`
+    first. `guardian` must remove everything that has these `labels`. Methods raise EngineError.
     """
 
     _agent: AgentProcess
@@ -66,9 +66,10 @@ class Gate:
         self.id = ""
 
     def open(self, keys: Sequence[str], *, fixed: Mapping[str, str]) -> Seal:
-        """Create a sealed network for each key, and start the gate in all of them.
+        """Create a copy's isolated networks, and start straybit's gateway container in them.
 
-        A network in `fixed` gets an address range that stands in for the given one.
+        `keys` name the networks in the compose file. A network in `fixed` gets an IP range that
+        stands in for the given one.
         """
         subnets = {}
         for key in keys:
@@ -133,9 +134,9 @@ class Gate:
         self._engine.ask(partial(connect, agent.name, places), "the copy has no gate")
 
     def allow(self, hosts: Collection[AllowedHost], addresses: Mapping[str, str]) -> None:
-        """Let the copy reach each of these hosts through a relay.
+        """Let a sealed copy reach the given outside hosts, each through a relay container.
 
-        `addresses` are from `extra_hosts`. Raises TargetError.
+        `addresses` are the IP addresses from compose's `extra_hosts`. Raises TargetError.
         """
         if not hosts:
             return
@@ -152,12 +153,12 @@ class Gate:
             self._connect(relay, self._networks.values(), host.name)
 
     def equip_visitor(self, requests: Iterable[protocol.Forward | protocol.StoreFile]) -> None:
-        """Give the visitor its ports and its files."""
+        """Set up port forwarding in the visitor's container, and copy the user's files into it."""
         for request in requests:
             self._agent.do(request)
 
     def lookups(self) -> list[Lookup]:
-        """Return the names that the copy has asked for in vain; none after `close`."""
+        """Return the DNS lookups that have failed in the sealed copy; none after `close`."""
         if self._agent.is_running:
             with suppress(EngineError):
                 return self._agent.ask(protocol.ListLookups(), list[Lookup])
@@ -168,14 +169,17 @@ class Gate:
         return self._agent.ask(protocol.Knock(address, tuple(ports)), bool)
 
     def close(self) -> None:
-        """End the gate and the relays."""
+        """Stop the helper containers that connect a sealed copy to straybit and outside hosts."""
         self._agents.close()
 
 
 def start_gate_agent(
     image: str, network: str, *options: str, labels: Mapping[str, str]
 ) -> AgentProcess:
-    """Start a container that takes the requests of `protocol`. `options` are for `docker run`."""
+    """Start a helper container that serves DNS and forwards connections for a sealed copy.
+
+    It takes the requests of the module `protocol`. `options` are for `docker run`.
+    """
     program = ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.gate.agent"]
     return AgentProcess([f"--network={network}", *_CONFINEMENT, *options, *program], labels)
 

@@ -11,9 +11,10 @@ from straybit.targets.compose.copying.footprint import Footprint
 
 
 class Handover(msgspec.Struct, frozen=True, kw_only=True):
-    """A seed that one process passes to the others, with the actions that remove it.
+    """A snapshot of an application's files, as one pytest process passes it to the others.
 
-    `starter` is a pickled `CopyStarter`, for the application that `key` describes.
+    `starter` is a pickled `CopyStarter`, for the application that `key` describes. `removal` has
+    the actions that delete the snapshot.
     """
 
     key: str
@@ -22,12 +23,18 @@ class Handover(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class SeedKeeper(Protocol):
-    """A process that outlasts all copies of a run. `owner` identifies it in labels."""
+    """A process that keeps the snapshot of an application's files until all copies are gone.
+
+    `owner` identifies the process in Docker labels.
+    """
 
     owner: str
 
     def find_seed(self) -> Handover | None:
-        """Return the seed that the keeper has been given, if any."""
+        """Return the snapshot of the application's files that a test process has shared, if any."""
 
     def keep_seed(self, handover: Handover, footprint: Footprint) -> None:
-        """Give the keeper a seed, and return once it has taken on the seed's removal."""
+        """Share a snapshot of the application's files with the other test processes.
+
+        This returns once the process that keeps the snapshot has agreed to delete it at the end.
+        """

@@ -45,12 +45,12 @@ class Schedule:
 
     @property
     def first_s(self) -> float:
-        """The time until the first check."""
+        """The seconds from a container's start until its first health check."""
         return self.start_interval_s if self.start_period_s else self.interval_s
 
     @property
     def patience_s(self) -> float:
-        """How long the checks may fail before the service is unhealthy."""
+        """How many seconds the health checks may fail before a container counts as unhealthy."""
         return self.interval_s * self.retries
 
 
@@ -75,7 +75,7 @@ def read_schedule(service: Model, image_config: Mapping[str, Any]) -> Schedule |
 
 
 def with_early_start(old: Schedule, *, is_awaited: bool) -> Schedule:
-    """Return a schedule whose first check comes early.
+    """Return the timing of a Docker health check, changed so that the first check comes early.
 
     Failures count from the same time on as before.
 
@@ -88,9 +88,9 @@ def with_early_start(old: Schedule, *, is_awaited: bool) -> Schedule:
 
 
 def with_calm_checks(old: Schedule) -> Schedule:
-    """Return a schedule that checks a healthy service less often.
+    """Return the timing of a Docker health check, changed to check a healthy service less often.
 
-    Half of its patience moves to the start period.
+    Half of the time for which checks may fail moves to the start period.
     """
     half_s = old.patience_s / 2
     retries = math.ceil(half_s / CALM_S)
@@ -101,16 +101,20 @@ def with_calm_checks(old: Schedule) -> Schedule:
 
 
 def with_bounded_interval(old: Schedule) -> Schedule:
-    """Return a schedule with a bounded interval, for an engine without `start_interval`."""
+    """Return the timing of a Docker health check with a capped interval, so that it starts early.
+
+    This is for an engine without `start_interval`.
+    """
     interval_s = min(old.interval_s, MAX_FIRST_S)
     return replace(old, interval_s=interval_s, retries=round(old.patience_s / interval_s))
 
 
 @dataclass(frozen=True, kw_only=True)
 class HealthChecks:
-    """Chooses the times of the health checks of these `services` in a copy.
+    """Chooses how often Docker runs the health check of each service in a copy.
 
-    They `may_slow_down` unless a service acts on their results, as a proxy does.
+    `may_slow_down` allows rarer checks. It is false if a service acts on their results, as a proxy
+    does.
     """
 
     services: Mapping[str, Model]

@@ -25,7 +25,7 @@ def is_local(service: Model) -> bool:
 
 
 def require_local_images(engine: Engine, model: Model, services: Collection[str]) -> None:
-    """Raise TargetError if the engine lacks the local image of one of these services."""
+    """Raise TargetError if a service has `pull_policy: never`, and Docker lacks its image."""
     for service in services:
         settings, image = model["services"][service], name_image(model, service)
         if is_local(settings) and not find_image(engine, image):

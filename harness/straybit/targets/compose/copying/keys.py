@@ -16,7 +16,7 @@ from straybit.targets.compose.description.links import Model
 
 
 class Treatment(Enum):
-    """What a copy does with a key."""
+    """How straybit treats a key of the user's compose file when it writes that of a copy."""
 
     PASSES = auto()
     DROPPED = auto()
@@ -30,7 +30,7 @@ class Treatment(Enum):
 
 @dataclass(frozen=True)
 class Section:
-    """A key whose value is a mapping with these `keys`, or a list of such mappings.
+    """A compose file key whose value is a mapping with nested `keys`, or a list of such mappings.
 
     With `is_by_name`, the value has one such mapping for each name that the user has chosen.
     """
@@ -233,7 +233,7 @@ FILE: Table = {
 
 
 def passing(settings: Model, table: Table) -> dict[str, Any]:
-    """Return the settings that a copy takes over as they are."""
+    """Return the settings of a compose file section that a copy takes over unchanged."""
     kept = {}
     for key, value in settings.items():
         rule = table.get(key)
@@ -256,7 +256,10 @@ def _passing_in(value: object, section: Section) -> object:
 
 @dataclass(frozen=True)
 class Setting:
-    """A key in a compose file. `parents` lead to it. It has no `treatment` if it is unknown."""
+    """One key of a compose file, with its value and the `parents` under which it is nested.
+
+    `treatment` says what a copy does with it, and is None if straybit does not know the key.
+    """
 
     parents: tuple[str, ...]
     key: str
@@ -265,12 +268,12 @@ class Setting:
 
     @property
     def path(self) -> str:
-        """The key's full name, such as `services.web.build.tags`."""
+        """The dotted path of a key in the compose file, such as `services.web.build.tags`."""
         return ".".join((*self.parents, self.key))
 
 
 def list_settings(value: object, table: Table, parents: tuple[str, ...] = ()) -> Iterator[Setting]:
-    """Yield each key of a mapping and of its sections, apart from the extensions with `x-`."""
+    """Yield each setting in a part of a compose file, recursively, apart from the `x-` keys."""
     if isinstance(value, list):
         for entry in value:
             yield from list_settings(entry, table, parents)
@@ -290,7 +293,7 @@ def list_settings(value: object, table: Table, parents: tuple[str, ...] = ()) ->
 
 
 def require_known_keys(model: Model) -> None:
-    """Raise TargetError if a compose file has a key that is not in the table."""
+    """Raise TargetError if a compose file has a key that straybit does not know."""
     unknown = {one.path for one in list_settings(model, FILE) if one.treatment is None}
     if unknown:
         names = ", ".join(f"`{path}`" for path in sorted(unknown))

@@ -47,17 +47,18 @@ _RACES = (EngineError, tarfile.TarError, HTTPError)
 
 
 class _Version(NamedTuple):
-    """The size of an entry, and the digest of its bytes or the target of its link."""
+    """The size of a file in a tar archive, and the digest of its bytes or its link's target."""
 
     size: int
     digest: str
 
 
 class LayerCopy:
-    """A copy of one container's layer, in the archive `file`. That is whole once it has rested.
+    """The files of one container's writable layer, saved in the tar archive `file`.
 
-    It lacks the `omitted` files, whose paths count from the root. For `kept`, see `Disposables`.
-    The data of a known `store` is kept, too, since that may be in /tmp.
+    The archive is consistent once a reading finds no change. It lacks the `omitted` files, whose
+    paths count from the root. For `kept`, see `Disposables`. The data of a known `store` is kept,
+    too, since that may be in /tmp.
     """
 
     def __init__(
@@ -92,11 +93,17 @@ class LayerCopy:
         self.size = 0
 
     def __getstate__(self) -> dict[str, object]:
-        """Return the state to pickle, without file versions: other processes only fill copies."""
+        """Return the state to pickle, without the digests that detect changed files.
+
+        Other processes only write the saved files into copies.
+        """
         return {**vars(self), "_versions": None}
 
     def measure(self) -> PartSize:
-        """Return the layer's size and its largest files, without storing it. Raises EngineError."""
+        """Return the size and the largest files of a container's writable layer.
+
+        This saves nothing. Raises EngineError.
+        """
         sizes, linked = {}, set()
         with suppress(tarfile.TarError, HTTPError):  # `read_all` has a limit of its own
             for member, _ in self._members(self._list()):
@@ -111,11 +118,14 @@ class LayerCopy:
 
     @property
     def growing(self) -> list[str]:
-        """The files that have only been appended to."""
+        """The container's files that have only been appended to while they were being copied."""
         return sorted(self._growing)
 
     def read_growing(self, name: str, is_strict: bool) -> Change | None:
-        """Note the length that a growing file has now, and return its change, if any."""
+        """Read an append-only file of a container again, and return how it has changed, if so.
+
+        Its present length is remembered for the next reading.
+        """
         if not (self._versions and self._must_rest(name, is_strict)):
             return None
         before = self._versions[name]
@@ -131,9 +141,9 @@ class LayerCopy:
         return Change(f"/{name}")
 
     def read_all(self, is_strict: bool = True, *, listed: Layer | None = None) -> Change | None:
-        """Read the layer again, and return a change since the last time. Raises NoRoomError.
+        """Save a container's writable layer again, and return a change since last time, if any.
 
-        For the first reading, its files may have been `listed` before.
+        For the first reading, its files may have been `listed` before. Raises NoRoomError.
         """
         try:
             self._write_archive(listed or self._list())
@@ -162,7 +172,7 @@ class LayerCopy:
         return is_strict or not self._disposables.includes(name, size=size, caches=self._caches)
 
     def _compare_archive(self) -> Iterator[tuple[str, _Version]]:
-        """Yield the version of each stored entry, and note which of them only grow."""
+        """Yield the size and digest of each saved file of a container; note those that grow."""
         for member, content in self._stored():
             before = (self._versions or {}).get(member.name)
             now, has_grown = _compare(member, content, before)
@@ -193,7 +203,7 @@ class LayerCopy:
         return read_layer(self._engine, self._container.id, skip=())
 
     def _members(self, layer: Layer) -> Iterator[Member]:
-        """Yield the archive entries of a layer, without anything that is mounted.
+        """Yield the tar entries of a container's writable layer, without any mounted files.
 
         The archive of a folder would also have what is mounted below it.
         """
@@ -219,7 +229,10 @@ class LayerCopy:
                     raise
 
     def _read_old_folder(self, path: str) -> tarfile.TarInfo:
-        """Return the owner and the mode of a folder of the image, as they were at first sight."""
+        """Return the tar entry of a folder of a container's image, as it was first read.
+
+        The entry has the folder's owner and mode.
+        """
         if path not in self._old_folders:
             with closing(self._archives.read(path)) as members:
                 self._old_folders[path], _ = next(members)
@@ -233,14 +246,17 @@ class LayerCopy:
                 yield member, archive.extractfile(member) if member.isfile() else None
 
     def count_files_below(self, points: Collection[str]) -> Counter[str]:
-        """Count the layer's files below each of these mount points, apart from empty ones."""
+        """Count the non-empty files that a container has written below each of the given paths."""
         below = _as_prefixes(points)
         files = (f"/{member.name}" for member, _ in self._stored() if member.size)
         paths = [path for path in files if f"{path}/".startswith(below)]
         return Counter(filter(None, (point_around(path, points) for path in paths)))
 
     def find_traces(self, subnets: Collection[str]) -> Traces:
-        """Return the layer's pid files, and its files with an address in one of the `subnets`."""
+        """Find the files in a container's writable layer that would be stale in a copy.
+
+        Those are pid files, and files with an IP address in one of the `subnets`.
+        """
         pid_files, address_files = [], []
         for member, file in self._stored():
             path = f"/{member.name}"
@@ -260,7 +276,10 @@ class LayerCopy:
         address_files: Collection[str],
         subnets: Mapping[str, str],
     ) -> None:
-        """Add the files to a container, apart from those at or below an `omitted` path."""
+        """Write the saved files of an original container into the container `id` of a copy.
+
+        Files at or below an `omitted` path are skipped.
+        """
         left_out = _as_prefixes(omitted)
         members = (
             _move_addresses(member, content, subnets)
@@ -284,9 +303,9 @@ def _move_addresses(
 
 
 def _pack(members: Iterable[Member]) -> Iterator[bytes]:
-    """Yield a tar archive of these entries in pieces.
+    """Yield a tar archive of the given files as a stream of chunks.
 
-    `tarfile` would need a file as large as the layer.
+    `tarfile` would need a temporary file as large as the archive.
     """
     for member, content in members:
         yield member.tobuf()
@@ -300,7 +319,7 @@ def _pack(members: Iterable[Member]) -> Iterator[bytes]:
 def _compare(
     member: tarfile.TarInfo, content: IO[bytes] | None, before: _Version | None
 ) -> tuple[_Version, bool]:
-    """Return the version of an entry, and whether it is the earlier one with bytes appended."""
+    """Return the size and digest of a tar entry, and whether it was appended to since `before`."""
     if content is None:
         return _Version(0, member.linkname), False
     digest = hashlib.sha1()

@@ -17,7 +17,10 @@ from straybit.targets.compose.description.links import Model
 
 
 def follow_inner_links(model: Model) -> Model:
-    """Return a model in which each folder inside another source is where its links lead."""
+    """Return a compose configuration with the symbolic links of nested bind mounts resolved.
+
+    A mounted folder is nested if its path is inside another mounted folder.
+    """
     model = deepcopy(model)
     places = list(_list_places(model))
     sources = [Path(unescape_dollars(settings[key])) for settings, key in places]
@@ -28,7 +31,7 @@ def follow_inner_links(model: Model) -> Model:
 
 
 def _list_places(model: Model) -> Iterator[tuple[dict[str, Any], str]]:
-    """Yield each mapping that has a path of the engine's host, with the key of that path."""
+    """Yield the dict and the key that hold the host path of each bind mount in a compose file."""
     for service in model["services"].values():
         mounts = (mount for one in with_hooks(service) for mount in one.get("volumes") or ())
         yield from ((mount, "source") for mount in mounts if mount["type"] == "bind")
@@ -39,9 +42,9 @@ def _list_places(model: Model) -> Iterator[tuple[dict[str, Any], str]]:
 
 
 def _follow(source: Path, sources: Collection[Path]) -> Path:
-    """Return where a source's links lead, if it is a folder inside another source.
+    """Resolve the symbolic links of a mounted host folder, if it is inside another mounted one.
 
-    Links above all sources stay, since they may only exist on this machine, as on macOS.
+    Links above all mounted folders stay, since they may only exist on this machine, as on macOS.
     """
     around = [folder for folder in source.parents[:-1] if folder in sources]
     is_file = os.path.exists(source) and not os.path.isdir(source)  # noqa: PTH110, PTH112 - they ignore a lack of permission

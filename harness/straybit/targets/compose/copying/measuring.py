@@ -22,7 +22,7 @@ UNCOUNTED_BYTES = 500 * 10**6
 
 
 class Usage(NamedTuple):
-    """What containers use: memory without the cache of files, and processor time so far."""
+    """The memory that containers use, without the page cache, and their CPU time so far."""
 
     memory: int = 0
     processor_s: float = 0.0
@@ -43,7 +43,10 @@ def measure_usage(engine: Engine, ids: Iterable[str]) -> Usage:
 def measure_footprint(
     copy: ContainerGroup, image: str, *, disk: int, calls_outside: bool, has_writes: bool
 ) -> Footprint:
-    """Measure a copy that has just begun to work, and can fill `disk` bytes."""
+    """Measure the resources that a newly started copy uses, and those that Docker has left.
+
+    `disk` is the most bytes that the copy can fill.
+    """
     engine = copy.engine
     ids = [summary.id for summary in copy.summaries("running")]
     usage = measure_usage(engine, ids)

@@ -45,7 +45,7 @@ With `systempaths`, root could write to the settings of the host's kernel.
 
 @dataclass(frozen=True, kw_only=True)
 class ServiceFacts:
-    """What the compose file does not say about a service."""
+    """What is needed to copy a service besides its compose file, such as its container's image."""
 
     image: str
     image_config: Mapping[str, Any] = field(default_factory=dict)
@@ -68,9 +68,11 @@ class ServiceFacts:
 
 @dataclass(frozen=True, kw_only=True)
 class Seal:
-    """The copy's `networks` and the address of the `gates`, by their keys in the compose file.
+    """The isolated Docker networks of a sealed copy, as its compose file must refer to them.
 
-    `subnets` has the new range of each old one, if the services depend on their addresses.
+    `networks` has their names, and `gates` the address of straybit's gateway container in each,
+    both by their keys in the compose file. `subnets` maps each IP range of the original to that of
+    the copy, if the services depend on their addresses.
     """
 
     networks: Mapping[str, str]
@@ -81,7 +83,7 @@ class Seal:
 
 @dataclass(frozen=True, kw_only=True)
 class CopyModel:
-    """Builds the compose file of a copy that has the services in `facts`, and starts `wanted`.
+    """Builds the compose file of a copy, which has the services in `facts` and starts `wanted`.
 
     `volumes` has the name of each new volume by its key, and `files` the path of each copied file.
     `content_variables` has the new variable of some `secrets` and `configs`, by kind and name.
@@ -143,10 +145,10 @@ class CopyModel:
         return volumes
 
     def _own_volume(self, key: str, old: Model | None) -> dict[str, Any]:
-        """Return the declaration of a volume that the copy has for itself.
+        """Return the compose declaration of a volume that only the copy uses.
 
-        `down --volumes` must keep what it keeps of the original, such as a mounted folder, so such
-        a volume is external.
+        If `down --volumes` would keep the original's data, as in a mounted folder, the volume is
+        declared external, so that it survives in the copy, too.
         """
         labels = {label: escape_dollars(value) for label, value in self.seal.labels.items()}
         removable = {"name": self.volumes[key], "labels": labels}
@@ -203,9 +205,10 @@ class CopyModel:
         return {key: value for key, value in hook.items() if key in own_keys}
 
     def _build(self, old: Model) -> dict[str, Any]:
-        """Return a service's `build` in the copy.
+        """Return the `build` section of a service for the copy's compose file.
 
-        Another service stays a context only if it is built, too. Otherwise, its image is used.
+        A build context that names another service stays only if that one is built, too. Otherwise,
+        it names that service's image.
         """
         contexts = dict(old.get("additional_contexts") or {})
         for name, facts in self.facts.items():
@@ -228,9 +231,9 @@ class CopyModel:
     def _container(
         self, settings: Model, table: keys.Table, facts: ServiceFacts, *, name: str = ""
     ) -> dict[str, Any]:
-        """Return the copy's settings that a service and a hook have in common.
+        """Return the container settings of a service or a `pre_start` hook for a copy.
 
-        A hook has no `name`.
+        These are the compose keys that both have in common. For a hook, `name` is empty.
         """
         seal = self.seal
         old = self._moved({**settings, "environment": _environment(settings, facts)})
@@ -256,9 +259,9 @@ class CopyModel:
         return service
 
     def _place(self, key: str, service: Model, facts: ServiceFacts, name: str) -> dict[str, Any]:
-        """Return a service's settings in one network of the copy.
+        """Return a service's entry under `networks` for one network of the copy.
 
-        They keep the aliases that depend on the original's names: those of its containers, and
+        It keeps the DNS aliases that depend on the original's names: those of its containers, and
         `NAME.NETWORK`.
         """
         old = (service.get("networks") or {}).get(key) or {}
@@ -271,7 +274,7 @@ class CopyModel:
         return keys.passing(old, keys.PLACE_IN_NETWORK) | {"aliases": list(dict.fromkeys(aliases))}
 
     def _is_inside(self, address: str) -> bool:
-        """Return whether an address, which has been moved, is that of a service."""
+        """Return whether an IP address is loopback, or the fixed address of a copy's service."""
         return address in self._fixed_addresses() or address.startswith("127.")
 
     def _fixed_addresses(self) -> Collection[str]:
@@ -279,10 +282,10 @@ class CopyModel:
 
 
 def _name_volumes_of_hooks(services: Model, volumes: Model) -> dict[str, Any]:
-    """Let each hook mount its volumes by their names, and return the entries that declare those.
+    """Make `pre_start` hooks mount volumes by their full names, and return their declarations.
 
-    Compose forgets a volume that only a hook uses, and then takes its key for the name.
-    That may be a volume of the user.
+    Compose forgets a volume that only a hook uses, and then takes its key for the name. That may be
+    a volume of the user.
     """
     by_name = {}
     hooks = (hook for service in services.values() for hook in service.get("pre_start", ()))
@@ -302,7 +305,7 @@ def _at_real_path(mount: dict[str, Any], moved_points: Mapping[str, str]) -> dic
 
 
 def networks_of(service: Model) -> list[str]:
-    """Return the keys of the networks in which the copy of a service or a hook has an address."""
+    """Return the compose networks that a service or its `pre_start` hooks join in a copy."""
     service, *hooks = with_hooks(service)
     with_own = [hook for hook in hooks if hook.keys() & {"networks", "network_mode"}]
     return [key for settings in (service, *with_own) for key in _own_networks(settings)]
@@ -344,9 +347,9 @@ def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
 
 
 def _depending_only_on(names: Collection[str], service: dict[str, Any]) -> dict[str, Any]:
-    """Return a service without its `depends_on` and `links` to any but these services.
+    """Return a compose service whose `depends_on` and `links` name only services in `names`.
 
-    A job that has finished in the original does not run again, as after a crash.
+    A one-off job that has finished in the original does not run again, as after a crash.
     """
     dependencies = service.get("depends_on") or {}
     service["depends_on"] = {name: dependencies[name] for name in dependencies if name in names}

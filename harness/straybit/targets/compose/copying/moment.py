@@ -46,12 +46,12 @@ def await_moment(
     at_once: int = 1,
     now: Callable[[], float] = time.monotonic,
 ) -> dict[str, Change]:
-    """Repeat the readings until a round sees no change, or the time is up.
+    """Read an application's files repeatedly until none has changed, for a consistent snapshot.
 
-    Return nothing in the first case, and otherwise the last changes by their reading.
+    Return nothing on success. If the time is up, return the last change that each reading saw.
 
-    Each full reading must have been made once before. It may add quick ones.
-    Up to `at_once` full readings are made at the same time.
+    Each `full` reading must have been made once before. It may add quick ones, which `list_quick`
+    returns. Up to `at_once` full readings are made at the same time.
     """
     deadline = now() + timeout_s
     failures: Counter[str] = Counter()
@@ -75,9 +75,9 @@ def await_moment(
 
 
 def _find_moment(quick: Readings, is_strict: bool) -> dict[str, Change]:
-    """Repeat the quick readings until they are of one moment, and return any changes left.
+    """Repeat quick checks for changed files until none sees a change, for a consistent snapshot.
 
-    The reading that has changed last goes first.
+    Return the changes that remain if that fails. The check that saw the latest change runs first.
     """
     order = list(quick)
     changes: dict[str, Change] = {}

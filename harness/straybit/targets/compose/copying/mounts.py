@@ -29,7 +29,7 @@ _IN_MEMORY = ("tmpfs", "ramfs")
 
 
 class Source(NamedTuple):
-    """What is behind a mount: a volume with its name, or else a path on the engine's host."""
+    """The source of a container's mount: a volume's name, or a path on the Docker engine's host."""
 
     name: str
     is_volume: bool
@@ -38,14 +38,17 @@ class Source(NamedTuple):
         return f"the volume {self.name}" if self.is_volume else _shown(self.name)
 
     def is_inside(self, other: Source) -> bool:
-        """Return whether this source is a path below another one."""
+        """Return whether this mount's source is a host path below that of another mount."""
         are_paths = not (self.is_volume or other.is_volume)
         return are_paths and PurePosixPath(other.name) in PurePosixPath(self.name).parents
 
 
 @dataclass(frozen=True, kw_only=True)
 class Use:
-    """A mount of a service or its hook. An anonymous volume belongs to one `container`."""
+    """One mount of a compose service or of its `pre_start` hook.
+
+    `container` is set for an anonymous volume, which belongs to a single container.
+    """
 
     service: str
     point: str
@@ -61,9 +64,9 @@ class Use:
 
 @dataclass(frozen=True, kw_only=True)
 class Part:
-    """A volume, folder or file of the original that is copied.
+    """A volume, folder or file that the original application mounts, and that a copy duplicates.
 
-    `key` names its volume in the copy, unless that is anonymous.
+    `key` names its volume in the copy's compose file, unless that is anonymous.
     """
 
     source: Source
@@ -79,12 +82,15 @@ class Part:
 
     @property
     def services(self) -> set[str]:
-        """The services that mount this part."""
+        """The services that mount this volume, folder or file."""
         return {use.service for use in self.uses}
 
 
 def list_uses(model: Model, containers: Mapping[str, ContainerDetails]) -> list[Use]:
-    """Return all mounts that have files on a disk. `containers` show the anonymous volumes."""
+    """Return all mounts of a compose application whose files are on a disk.
+
+    Anonymous volumes are found by looking at the `containers`.
+    """
     uses = []
     for name, service in model["services"].items():
         for settings in with_hooks(service):
@@ -154,9 +160,10 @@ def _shown(path: str) -> str:
 
 
 class MountPlan:
-    """Decides which mounts a copy shares with the original, and which are copied.
+    """Decides which mounts a copy shares with the original, and which it duplicates.
 
-    `facts` has each source that exists. `stores` are services, and `folder` is the project's.
+    `facts` describes each volume or host path that exists. `stores` are names of services, and
+    `folder` is the compose project's folder.
     """
 
     def __init__(
@@ -191,9 +198,10 @@ class MountPlan:
         """The mounts of sockets and devices, which stay as they are."""
 
     def _leads_out(self, source: Source) -> bool:
-        """Return whether a source has a socket or a device that leads out of a copy.
+        """Return whether a mounted path has a socket or a device through which a copy could escape.
 
-        A copy of a socket leads nowhere. In the project's own folder, one is only left over.
+        A copied socket leads nowhere. A socket in the compose project's own folder is only a
+        leftover.
         """
         facts = self._facts.get(source)
         if facts is None or facts.is_harmless or source.is_volume:
@@ -213,9 +221,9 @@ class MountPlan:
         return source in self._facts and self._facts[source].kind == "file"
 
     def _is_copied(self, source: Source) -> bool:
-        """Return whether a copy needs its own version of a source.
+        """Return whether a copy needs its own duplicate of a mounted volume or host path.
 
-        That includes a missing source, since the engine would create it.
+        That includes a missing one, since the engine would create it.
         """
         facts = self._facts.get(source)
         if facts is None or facts.has_special_file or source in self._written:
@@ -238,7 +246,10 @@ class MountPlan:
         )
 
     def needed(self, left_out: Collection[str]) -> list[Part]:
-        """Return the parts that are visible to any service that is not `left_out`."""
+        """Return the copied volumes, folders and files that the services of a copy can see.
+
+        The services in `left_out` do not count.
+        """
         mounted = [one.source for one in self.parts.values() if one.services.difference(left_out)]
         return [
             part
@@ -247,9 +258,9 @@ class MountPlan:
         ]
 
     def mounts_of(self, settings: Model, files: Mapping[Source, str]) -> list[dict[str, Any]]:
-        """Return the `volumes` of a service or a hook, without the engine's socket.
+        """Return the `volumes` of a service or a `pre_start` hook for the copy's compose file.
 
-        `files` has the path of each copied file.
+        The Docker socket is left out. `files` has the path of each copied file.
         """
         mounts = {}
         inner: dict[str, dict[str, Any]] = {}
@@ -273,10 +284,10 @@ class MountPlan:
                 yield _on_part({**place, "read_only": mount.get("read_only")}, part, {})
 
     def _is_shown_in(self, part: Part, outer: Part) -> bool:
-        """Return whether a part is mounted again inside an outer part that contains it.
+        """Return whether a copied folder is also mounted inside the copy of its parent folder.
 
-        The project's folder is mounted for its code, so a store's data stays hidden there. Sharing
-        a store's disk would cost tests.
+        The compose project's folder is mounted for its code, so a store's data stays hidden there.
+        Some tests could not run if other services shared a store's disk.
         """
         is_project = outer.source == self._folder or self._folder.is_inside(outer.source)
         is_of_store = any(use.is_writable and use.service in self._stores for use in part.uses)
@@ -289,9 +300,9 @@ def _relative(inner: Source, outer: Source) -> str:
 
 
 def _as_shared(mount: Model) -> dict[str, Any]:
-    """Return a mount as a copy shares it with the original: read-only, and never filled.
+    """Return a read-only version of a compose mount, which a copy can share with the original.
 
-    The engine fills an empty volume from the image, even if it is read-only.
+    It also has `nocopy`, since Docker fills an empty volume from the image, even a read-only one.
     """
     shared = {**mount, "read_only": True}
     if mount["type"] == "volume":
@@ -300,7 +311,7 @@ def _as_shared(mount: Model) -> dict[str, Any]:
 
 
 def _on_part(mount: Model, part: Part, files: Mapping[Source, str]) -> dict[str, Any]:
-    """Return a mount that leads to the copy of its source.
+    """Rewrite a compose mount so that it uses the copy's duplicate of its volume, folder or file.
 
     As with a bind mount, the image's own files at that place stay hidden.
     """

@@ -36,12 +36,11 @@ from straybit.targets.compose.description.links import Model
 
 
 class Original:
-    """An application as it is, and as its next `up` would make it.
+    """The user's application as it is now, and as the next `docker compose up` would make it.
 
-    Its `model` has the settings of its containers, and `next_model` those of its files.
-    Both also have the services of other profiles.
-    An update from a git revision needs a `checkout`, which is an empty folder that lasts.
-    Raises EngineError and TargetError.
+    `model` is the compose configuration that its containers have, and `next_model` that of its
+    files. Both also have the services of other profiles. An update from a git revision needs a
+    `checkout`, which is an empty folder that lasts. Raises EngineError and TargetError.
     """
 
     def __init__(
@@ -113,7 +112,10 @@ class Original:
     def with_jobs(
         self, services: Collection[str], model: Model, *, among: Collection[str]
     ) -> list[str]:
-        """Return these services, with the finished jobs and dependencies that `up` would run."""
+        """Return the given services, plus the others that `docker compose up` would run.
+
+        Those are their dependencies, and the one-off jobs that have finished.
+        """
         settings = model["services"]
         stopped = (name for name, one in self.containers.items() if one.state.status == "exited")
         finished = (
@@ -146,12 +148,12 @@ class Original:
 
     @cached_property
     def images(self) -> dict[str, str]:
-        """The image of each service."""
+        """The Docker image that each service of the original runs, or would run."""
         return {service: self._image_of(service) for service in self.model["services"]}
 
     @cached_property
     def next_images(self) -> dict[str, str]:
-        """The image of each service after the next `up`."""
+        """The Docker image that each service would run after the next `docker compose up`."""
         return self.images | {one.service: one.new_image for one in self.next_up.changes}
 
     @cached_property
@@ -161,7 +163,7 @@ class Original:
 
     @cached_property
     def next_image_configs(self) -> dict[str, Mapping[str, Any]]:
-        """The `Config` of each service's image after the next `up`."""
+        """The `Config` section of each service's image after the next `docker compose up`."""
         return self._read_configs(self.next_images)
 
     def _read_configs(self, images: Mapping[str, str]) -> dict[str, Mapping[str, Any]]:
@@ -170,7 +172,7 @@ class Original:
 
     @cached_property
     def stores(self) -> dict[str, KnownStore]:
-        """The store that each service probably runs."""
+        """The known store, such as PostgreSQL, that each service probably runs, if any."""
         guesses = {service: self._guess_store(service) for service in self.model["services"]}
         return {service: store for service, store in guesses.items() if store}
 
@@ -190,7 +192,7 @@ class Original:
 
     @cached_property
     def subnets(self) -> dict[str, str]:
-        """The IPv4 range of each network of the model that has or declares one."""
+        """The IPv4 subnet of each network in the compose file that has or declares one."""
         listed = self._engine.ask(lambda api: api.networks(), "networks cannot be listed")
         ranges = {one["Name"]: (one.get("IPAM") or {}).get("Config") or () for one in listed}
         subnets = {}
@@ -203,7 +205,7 @@ class Original:
         return subnets
 
     def addresses_of(self, name: str) -> dict[str, str]:
-        """Return a container's address in each network of the model."""
+        """Return a container's IPv4 address in each network of the compose file."""
         places = self.containers[name].network_settings.networks
         addresses = {}
         for key, network in (self.model.get("networks") or {}).items():

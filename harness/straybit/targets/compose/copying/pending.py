@@ -16,7 +16,7 @@ from straybit.targets.compose.copying.versions import Versions
 
 @dataclass(frozen=True)
 class PendingChanges:
-    """Finds what the next `up` would change. Methods raise EngineError.
+    """Finds what the next `docker compose up` would change. Methods raise EngineError.
 
     `containers` has one container of each service that has any.
     """
@@ -26,10 +26,10 @@ class PendingChanges:
     containers: Mapping[str, ContainerDetails]
 
     def find(self, started: Collection[str], new: Collection[str]) -> NextUp:
-        """Return the changes of the next `up` in the `started` services, and the `new` ones.
+        """Return what the next `docker compose up` would change in the `started` services.
 
-        The `new` ones have never run. Without any other change, they may be services that the user
-        never starts.
+        It would also start the `new` ones, which have never run. Those alone count as no change,
+        since they may be services that the user never starts.
         """
         changes = list(filter(None, map(self._compare, started)))
         if not changes:

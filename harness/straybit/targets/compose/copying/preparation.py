@@ -25,9 +25,10 @@ MAX_OUTPUT_BYTES = 32 * 1024
 
 @contextmanager
 def prepared(services: ComposeServices, commands: Mapping[str, str]) -> Iterator[None]:
-    """Run the commands of `prepare`, and give their output to all commands of the block.
+    """Run the description's `prepare` commands on a new copy, and export their output.
 
-    Raises TargetError and BackendError.
+    All commands that run during the block get it in an environment variable. Raises TargetError and
+    BackendError.
     """
     if commands:
         await_servers(services, services.start_timeout_s)
@@ -47,9 +48,9 @@ def prepared(services: ComposeServices, commands: Mapping[str, str]) -> Iterator
 
 
 def _visit_pages(services: ComposeServices) -> None:
-    """Request each caller's pages a few times, to renew its connections.
+    """Request each caller's web pages a few times, so that it renews its pooled connections.
 
-    Attaching has closed the pooled connections, and the next request on each may fail.
+    Attaching straybit's proxy has closed those, and the next request on each may fail.
     """
     client = PageClient(services)
     for name in services.names:

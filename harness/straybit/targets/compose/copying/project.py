@@ -65,11 +65,10 @@ _VOLUME_KEY = "com.docker.compose.volume"
 
 @dataclass(frozen=True, kw_only=True)
 class Concessions:
-    """What a copy gives up in order to start: services, pid files, or all data.
+    """What a copy leaves out in order to start: services, pid files, or all data.
 
-    Each service that is `left_out` has the reason. Each service that is `left_out` has the reason.
-
-    `data_failures` says how each container has exited that only starts without its data.
+    `left_out` has the reason for each service. `data_failures` says how each container has exited
+    that only starts without its data.
     """
 
     left_out: Mapping[str, str] = field(default_factory=dict)
@@ -81,7 +80,8 @@ class Concessions:
 class CopyProject:
     """The compose project of one copy: its networks, volumes and containers.
 
-    Call `create`, and `close` in any case. The guardian removes it. Methods raise EngineError.
+    Call `create`, and `close` in any case. `guardian` removes the project, even if straybit dies.
+    Methods raise EngineError.
     """
 
     application: ApplicationCopy
@@ -358,7 +358,7 @@ class CopyProject:
         self._guardian.set_undo(_UNDO_KEY, self._removal())
 
     def _removal(self) -> list[Action]:
-        """Return the actions that remove the copy.
+        """Return the cleanup actions that remove a copy's containers, networks, volumes and files.
 
         Volumes are also removed by name, since one loses its labels if `down --volumes` meets it on
         a private disk.
@@ -369,9 +369,10 @@ class CopyProject:
         return [*actions, FolderRemoval(str(self._file.parent))]
 
     def close(self) -> None:
-        """Remove the copy's containers at once, unless it is to be kept, and end its agents.
+        """Remove a copy's containers at once, unless it is to be kept, and stop its helpers.
 
-        Nothing then has to stop the containers gently.
+        The helpers are straybit's own containers beside the copy. After this, nothing has to stop
+        the copy's containers gently.
         """
         closings = [self.gate.close, self.view.close]
         if isinstance(self.private_disks, PrivateDisks):

@@ -14,9 +14,9 @@ _DEFAULT_POOLS: Iterable[Mapping[str, Any]] = (
 
 
 def count_free_ranges(info: Mapping[str, Any], networks: Iterable[Mapping[str, Any]]) -> int:
-    """Return how many IPv4 ranges of the engine's pools overlap none of its networks.
+    """Return how many more IPv4 subnets Docker can allocate from its default address pools.
 
-    The arguments are the engine's replies.
+    The arguments are the replies of the Docker API to `info` and to the listing of networks.
     """
     taken = list(collapse_addresses(_list_subnets(networks)))
     count = 0
@@ -36,9 +36,9 @@ def _list_subnets(networks: Iterable[Mapping[str, Any]]) -> Iterator[IPv4Network
 
 
 def _count_free(base: IPv4Network, prefix_length: int, taken: Iterable[IPv4Network]) -> int:
-    """Return how many ranges of a pool overlap none of the `taken` subnets.
+    """Return how many subnets of a Docker address pool overlap none of the `taken` subnets.
 
-    A pool may have millions of ranges, so this counts them by their addresses.
+    A pool may have millions of subnets, so this counts them by their addresses.
     """
     prefix_length = max(prefix_length, base.prefixlen)
     blocked = set()

@@ -22,14 +22,21 @@ F = TypeVar("F")
 
 
 def lacks_seal(description: Description) -> bool:
-    """Return whether a `Disaster` needs a sealed copy that the other tests do not have."""
+    """Return whether tests that restore a backup need a sealed copy of their own.
+
+    They do if the other tests work in place, or may call outside hosts.
+    """
     return bool(description.backups and (description.may_call or not description.copy))
 
 
 def sealed(
     application: Application, description: Description, function: F | None
 ) -> tuple[Description, F | None]:
-    """Return the description for a copy that reaches nothing, and any function for its traffic."""
+    """Change a description so that its copy reaches no outside host, as tests of backups need.
+
+    Return it with `function`, which generates traffic. Traffic that would reach the user's own
+    containers is left out.
+    """
     announce("A Disaster runs on a copy of the application, which reaches no outside host.")
     description = msgspec.structs.replace(description, may_call=())
     is_meant_for_original = not description.copy and (
@@ -49,7 +56,7 @@ def _bypasses_copy(application: Application, description: Description) -> bool:
 
 
 def require_copy(application: Application, description: Description) -> None:
-    """Raise TargetError if a description works in place, and has what only a copy can do."""
+    """Raise TargetError if a description has `copy: false`, and also a key that needs a copy."""
     if description.copy:
         return
     if description.prepare:
@@ -66,7 +73,10 @@ def require_copy(application: Application, description: Description) -> None:
 
 
 def check_reach(application: Application, description: Description, *, has_function: bool) -> None:
-    """Warn of `may_call`. Raise TargetError for commands that would go to the original."""
+    """Raise TargetError if a description's commands would reach the original instead of the copy.
+
+    Also warn the user if `may_call` lets the copy reach outside hosts.
+    """
     require_copy(application, description)
     list(read_visits(application, description))  # a mistake in their files needs no copy
     if not description.copy:

@@ -29,7 +29,7 @@ GIT_TIMEOUT_S = 300.0
 
 
 class Revision:
-    """A revision of an application's repository, checked out in `folder`.
+    """An earlier git revision of an application's repository, checked out in `folder`.
 
     Methods raise TargetError and EngineError.
     """
@@ -73,14 +73,14 @@ class Revision:
             ) from None
 
     def has_changed(self, path: str) -> bool:
-        """Return whether a tracked file at or below a path of the working tree has changed."""
+        """Return whether a tracked file at or below `path` differs from an earlier git commit."""
         real_path = os.path.realpath(unescape_dollars(path))
         return any(changed.is_relative_to(real_path) for changed in self._changed)
 
     def read_model(self, newer: Model) -> dict[str, Any]:
-        """Return the revision's compose model, with all profiles.
+        """Return the compose configuration at an earlier git revision, with all profiles.
 
-        A path that `newer` also has is spelled as it is there.
+        A path that the configuration `newer` also has is spelled as it is there.
         """
         files = [self._at_revision(file) for file in self._application.files]
         if not files[0].is_file():
@@ -113,9 +113,9 @@ class Revision:
 
     @contextmanager
     def _linking_untracked(self) -> Iterator[None]:
-        """Link the untracked files into the checkout during the block.
+        """Symlink the user's untracked files into a temporary git checkout during the block.
 
-        Compose may need a file that is in no revision, such as `.env`. A build gets none.
+        Compose may need a file that is in no commit, such as `.env`. Image builds get none of them.
         """
         untracked = self._git("ls-files", "--others", "--directory", "-z").split("\0")
         links = [self._tree / path for path in untracked if path]
@@ -131,7 +131,7 @@ class Revision:
 
 
 def _list_paths(model: Model) -> Iterator[tuple[dict[str, Any], str, bool]]:
-    """Yield each mapping with a path of this machine, its key, and whether it is only read."""
+    """Yield the dict and key of each host path in a compose file, and whether it is only read."""
     for service in model["services"].values():
         for mount in (mount for one in with_hooks(service) for mount in one.get("volumes") or ()):
             if mount["type"] == "bind":

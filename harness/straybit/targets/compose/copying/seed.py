@@ -46,11 +46,10 @@ _PAUSE_UNDO = "pause"
 
 
 class Seed:
-    """The files of an application at one moment, taken on construction and kept until `close`.
+    """A snapshot of an application's files at one moment, from which its copies are filled.
 
-    Raises TargetError and BackendError. Raises TargetError and BackendError.
-
-    `owner` identifies the process for whose life it is needed.
+    It is taken on construction, and kept until `close`. `owner` identifies the process for whose
+    life it is needed. Raises TargetError and BackendError.
     """
 
     plan: MountPlan
@@ -91,11 +90,11 @@ class Seed:
             self._take()
 
     def close(self) -> None:
-        """Remove the seed."""
+        """Delete the snapshot of the application's files."""
         self._cleanup.close()
 
     def abandon(self) -> None:
-        """Leave the seed's `removal` to another process."""
+        """Leave it to another process to delete the snapshot of the application's files."""
         self._guardian.abandon()
 
     def _plan_removal(self, action: FolderRemoval | Removal) -> None:
@@ -103,28 +102,34 @@ class Seed:
         self._guardian.set_undo("seed", self.removal)
 
     def __getstate__(self) -> dict[str, object]:
-        """Return the public state for pickling, since another process only fills copies from it."""
+        """Return only the public attributes for pickling.
+
+        Another process needs no more to fill copies from this snapshot of files.
+        """
         return {name: value for name, value in vars(self).items() if not name.startswith("_")}
 
     @property
     def size(self) -> int:
-        """The bytes that each copy gets."""
+        """The total size in bytes of the original's files that each copy gets."""
         return sum(one.size for one in self.parts) + sum(one.size for one in self.layers.values())
 
     @property
     def has_data(self) -> bool:
-        """Whether the seed has any data that an application would lack if it had never run."""
+        """Whether the copied files include data that the application has written while running."""
         return bool(self.layers) or any(
             one.is_data and (one.size or one.omitted) for one in self.parts
         )
 
     def moved_points(self, service: str) -> Mapping[str, str]:
-        """Return the real path at which a copy must have each moved mount of a service."""
+        """Return the real path of each mount point of a service that a copy must mount elsewhere.
+
+        Those are the mount points that must not lead through a symbolic link.
+        """
         return self.layers[service].moved_points if service in self.layers else {}
 
     @cached_property
     def hidden_files(self) -> list[str]:
-        """A warning for each folder whose files a new mount in the compose file would hide."""
+        """A warning for each container folder whose files a newly added mount would hide."""
         sentences = []
         for name, layer in self.layers.items():
             service = service_of(name)

@@ -39,11 +39,10 @@ The other files may grow while they are being copied.
 
 @dataclass(frozen=True, kw_only=True)
 class SeededPart:
-    """A part of the application's files, which has the `name` in the seed.
+    """One volume, folder or file in the snapshot from which an application's copies are filled.
 
-    A folder with code or settings has no data.
-
-    It lacks the `omitted` files, and its `disposables` need not rest.
+    `name` is its name in the snapshot. `is_data` is false for a folder with code or settings. It
+    lacks the `omitted` files, and its `disposables` may change while it is copied.
     """
 
     part: Part
@@ -58,9 +57,9 @@ class SeededPart:
 
 @dataclass(frozen=True, kw_only=True)
 class Selection:
-    """The parts and layers that the seed takes, and what it lacks.
+    """The files of the original that are copied, and those that are left out for lack of space.
 
-    The `layers` are by container, and have been read once.
+    `layers` has the writable layer of each container, which has been read once.
     """
 
     parts: list[SeededPart]
@@ -71,9 +70,9 @@ class Selection:
 
 @dataclass(frozen=True, kw_only=True)
 class Selector:
-    """Chooses the files of a seed, for an engine that can spare `room` bytes.
+    """Chooses which files of an application to copy, if Docker's disk can spare `room` bytes.
 
-    The layers of the `containers` are kept in `folder`, which may be on another disk.
+    The writable layers of the `containers` are kept in `folder`, which may be on another disk.
     """
 
     original: Original
@@ -86,7 +85,7 @@ class Selector:
     room: int
 
     def select(self, parts: Mapping[str, Part]) -> Selection:
-        """Select all files if they fit, or else all but the largest, or else no data.
+        """Choose the files to copy: all if they fit, or else all but the largest, or else no data.
 
         Raises TargetError.
         """
@@ -152,7 +151,7 @@ class Selector:
         return Selection(parts=smaller, layers=self._read_layers(loads), omitted_files=gaps)
 
     def _without_data(self, parts: list[SeededPart], loads: Mapping[str, Load]) -> Selection:
-        """Select only the folders with code or settings, as far as they fit."""
+        """Choose only the folders with code or settings for copying, as many as fit on the disk."""
         limit = f"the {format_size(self.room)} that the engine's disk can spare"
         why_empty = f"with the files in its containers, it needs more than {limit}"
         if count_bytes(loads.values()) > self.room:
@@ -167,7 +166,10 @@ class Selector:
         return Selection(parts=kept, why_empty=why_empty)
 
     def _read_layers(self, loads: Mapping[str, Load]) -> dict[str, LayerCopy]:
-        """Read the containers' layers into the room that the parts leave. Raises NoRoomError."""
+        """Save the containers' writable layers in the disk space that the copied mounts leave.
+
+        Raises NoRoomError.
+        """
         of_parts = (load for name, load in loads.items() if name not in self.containers)
         room = self.room - count_bytes(of_parts)
         if room < 0:
@@ -203,10 +205,11 @@ class Selector:
 
 
 def _load_of(measured: PartSize, *, is_of_store: bool) -> Load:
-    """Return the room that a part or a layer needs, and the files that may be left out.
+    """Return the disk space needed to copy a mount or a container, and the files it may omit.
 
-    A store that lacked one file would seem to be damaged, so it keeps them all. The seed and a copy
-    each need the room. With clones, only what a copy writes does.
+    A store that lacked one file would seem to be damaged, so it keeps them all. The snapshot of the
+    files and a copy each need the space. If the file system can clone files, only what a copy
+    writes does.
     """
     largest = {} if is_of_store else measured.largest
     return Load(size=measured.size, copies=1 if measured.can_clone else 2, largest=largest)

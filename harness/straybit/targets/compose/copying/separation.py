@@ -19,9 +19,10 @@ _NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
 
 @dataclass(frozen=True, kw_only=True)
 class Belongings:
-    """The names of the copy's own `volumes` and `networks`, and the `paths` of its own files.
+    """The volumes, networks and host paths that belong to a copy, and that its containers may use.
 
-    `earlier_volumes` existed before it. `engine_host` is the engine's address, as in DOCKER_HOST.
+    `earlier_volumes` existed before the copy. `engine_host` is the engine's address, as in
+    DOCKER_HOST.
     """
 
     volumes: Collection[str]
@@ -35,9 +36,9 @@ class Belongings:
     def find_breaches(
         self, container: Mapping[str, Any], is_member: Callable[[str], bool]
     ) -> Iterator[str]:
-        """Yield a clause for each way in which a container could reach beyond the copy.
+        """Yield a phrase for each way in which a copy's container could reach beyond the copy.
 
-        `is_member` tells whether the copy has a container's id.
+        `is_member` tells whether a container id belongs to the copy.
         """
         for mount in container["Mounts"]:
             if self._leads_to_engine(mount):

@@ -18,7 +18,7 @@ _MISSING = "source path does not exist: "
 
 
 def start_copy_agent(image: str, mounts: Iterable[str], labels: Mapping[str, str]) -> AgentProcess:
-    """Start the container that copies files, with these mount options of `docker run`."""
+    """Start straybit's helper container that copies files. `mounts` are options of `docker run`."""
     # With SELinux, a folder may be open to only one container.
     options = [*CONFINEMENT, "--security-opt=label=disable", *mounts]
     program = ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.copy_agent"]
@@ -26,14 +26,17 @@ def start_copy_agent(image: str, mounts: Iterable[str], labels: Mapping[str, str
 
 
 def read_only(source: Source, name: str) -> str:
-    """Return the option that mounts a source as an entry of `VOLUMES`."""
+    """Return the `docker run` option that mounts a volume or host path read-only, for copying.
+
+    It appears as `name` in the folder `VOLUMES`.
+    """
     if source.is_volume:
         return f"--mount=src={source.name},dst={VOLUMES}/{name},volume-nocopy,readonly"
     return read_only_folder(source.name, name)
 
 
 def existing_sources(engine: Engine, sources: Collection[Source]) -> list[Source]:
-    """Return the sources without the missing ones that the engine would create for a mount."""
+    """Filter out the volumes and host paths that do not exist, and that a mount would create."""
     volumes = list_volumes(engine)
     info = engine.info()
 
@@ -48,9 +51,10 @@ def existing_sources(engine: Engine, sources: Collection[Source]) -> list[Source
 def open_sources(
     sources: Collection[Source], *, seed: str, image: str, labels: Mapping[str, str]
 ) -> tuple[AgentProcess, dict[Source, str]]:
-    """Start an agent that mounts the sources, and return it with its name for each one.
+    """Start a helper container that mounts the original's volumes and folders, to copy them.
 
-    Sources that do not exist are left out. Raises EngineError.
+    Return it, and the name under which it has each of them. Those that do not exist are left out.
+    Raises EngineError.
     """
     names = {source: str(number) for number, source in enumerate(sources)}
     while True:
@@ -67,7 +71,7 @@ def open_sources(
 
 
 def _missing_in(error: EngineError, sources: Collection[Source]) -> Source:
-    """Return the source that an error of the engine calls missing, or raise the error.
+    """Return the host path that a Docker error reports as missing, or else raise the error.
 
     Only the engine knows which paths its host has.
     """

@@ -30,11 +30,11 @@ from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 
 
 class CopyStarters:
-    """Keeps a `CopyStarter` and a guard for each application of a run.
+    """Keeps for each application of a test run what all its copies share.
 
-    `close` removes their seeds, so remove the copies first.
-
-    With a `keeper`, the processes of a run share the seed of their first copy.
+    That is a `CopyStarter` with a snapshot of its files, and an `OriginalGuard`. `close` deletes
+    the snapshots, so remove the copies first. With a `keeper`, all pytest processes use the
+    snapshot of their first copy.
     """
 
     keeper: SeedKeeper | None = None
@@ -45,7 +45,10 @@ class CopyStarters:
         self._cleanup = ExitStack()
 
     def guard(self, application: Application) -> OriginalGuard:
-        """Return the guard of an application, which all its copies share. Raises EngineError."""
+        """Return the object that keeps tests on an application's copies from reaching the original.
+
+        All its copies share one. Raises EngineError.
+        """
         key = _key_of(application)
         if key not in self._guards:
             engine = self._cleanup.enter_context(closing(find_engine()))
@@ -56,7 +59,7 @@ class CopyStarters:
     def get(
         self, application: Application, description: Description, say: Callable[[str], None]
     ) -> CopyStarter:
-        """Return the object that starts an application's copies, after taking its seed if needed.
+        """Return the object that starts an application's copies; snapshot its files on first use.
 
         Raises TargetError and BackendError.
         """
@@ -77,9 +80,10 @@ class CopyStarters:
         return self._starters[key]
 
     def share(self, copy: ApplicationCopy, description: Description, *, private_bytes: int) -> None:
-        """Give the seed of a copy that works to the keeper, unless that has one.
+        """Share the file snapshot behind a working copy with the other pytest processes.
 
-        `private_bytes` is the size of its private disks. Raises EngineError.
+        This does nothing if one has been shared already. `private_bytes` is the size of the copy's
+        private disks. Raises EngineError.
         """
         if self.keeper is None or self.keeper.find_seed():
             return
@@ -99,7 +103,7 @@ class CopyStarters:
         seed.abandon()
 
     def close(self) -> None:
-        """Remove all seeds."""
+        """Delete the file snapshots from which the copies of all applications were filled."""
         self._starters.clear()
         self._guards.clear()
         self._cleanup.close()
@@ -110,7 +114,7 @@ def _key_of(application: Application) -> str:
 
 
 def _pack(starter: CopyStarter) -> bytes:
-    """Pickle a starter, without the engine and the callback that belong to this process."""
+    """Pickle the object that starts copies, without this process's Docker client and callback."""
 
     class Packer(pickle.Pickler):
         def persistent_id(self, value: object) -> str | None:

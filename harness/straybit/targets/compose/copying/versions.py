@@ -43,10 +43,10 @@ _NOT_HASHED = ("image", "build", "pull_policy", "depends_on", "profiles", "scale
 
 @dataclass(frozen=True, kw_only=True)
 class Versions:
-    """The compose models of an application as it is, and after its next `up`.
+    """An application's compose configuration as it is now, and after the next `docker compose up`.
 
-    `first_services` are those that `up` starts in the `present` version. `matches` says of each
-    service with a container whether compose would keep that.
+    `first_services` are those that `up` starts in the `present` version. `matches` says for each
+    service with a container whether compose would keep that container.
     """
 
     present: Model
@@ -55,7 +55,7 @@ class Versions:
     matches: Mapping[str, Match] = field(default_factory=dict)
 
     def list_changed_mounts(self, service: str) -> list[MountChange]:
-        """Return the mounts of a service that the next `up` changes."""
+        """Return the mounts of a service that the next `docker compose up` would change."""
         old, new = self.present["services"][service], self.next["services"][service]
         return list(list_changed_mounts(old, new, self.next["volumes"]))
 
@@ -76,14 +76,17 @@ class Versions:
 
 
 def _resolve(model: Model, service: Model, key: str) -> object:
-    """Return a setting, with the definitions of the configs or secrets that it names."""
+    """Return the value of a compose service's key, with any `configs` or `secrets` looked up."""
     if key in ("configs", "secrets"):
         return [(grant, model[key].get(grant["source"])) for grant in service.get(key) or ()]
     return service.get(key) or None
 
 
 def with_images(model: Model, images: Mapping[str, str]) -> Model:
-    """Return a model in which some services have other images. Raises TargetError."""
+    """Return a compose configuration with the image of each service in `images` replaced.
+
+    Raises TargetError for an unknown service.
+    """
     services = dict(model["services"])
     for name, image in images.items():
         if name not in services:
@@ -100,9 +103,9 @@ def from_containers(
     containers: Mapping[str, ContainerDetails],
     newer: Model,
 ) -> Versions:
-    """Return the versions of an update from the existing containers to the model `newer`.
+    """Return the compose configurations before and after an update of the existing containers.
 
-    `written` is what the compose files say.
+    `written` is what the compose files say, and `newer` is the configuration to update to.
     """
     containers = {name: one for name, one in containers.items() if name in written["services"]}
     matches = match_containers(application, written, containers) if containers else {}
@@ -129,9 +132,9 @@ def _as_created(
     *,
     is_same: bool,
 ) -> Model:
-    """Return a service with the settings and mounts with which its container was created.
+    """Return a service's compose definition, changed to match its existing container.
 
-    If compose finds the settings the same, any other difference is the engine's own doing.
+    If compose finds that the settings are the same, any other difference is the engine's own doing.
     """
     image = find_image(engine, container.image).get("Config")
     if is_same or image is None:  # without its defaults, no other setting can be compared
@@ -156,9 +159,9 @@ def _as_created(
 def from_revision(
     application: Application, newer: Model, revision: Revision, say: Callable[[str], None]
 ) -> Versions:
-    """Return the versions of an update from a git revision to the model `newer`.
+    """Return the compose configurations before and after an update from a git revision.
 
-    The images that have changed are built.
+    `newer` is the configuration to update to. The images that have changed are built.
     """
     earlier = revision.read_model(newer)
     require_known_keys(earlier)
@@ -178,9 +181,9 @@ def from_revision(
 
 
 def _fetch_images(application: Application, versions: Versions, say: Callable[[str], None]) -> None:
-    """Pull or build the images that both versions need.
+    """Pull or build the images that an application needs before and after an update.
 
-    A build that has changed gets a name of ours for each version.
+    If a service's `build` has changed, each of its two images gets a name from straybit.
     """
     sides = [
         ("before", versions.present, versions.first_services),
@@ -213,7 +216,7 @@ def _rename_image(model: Model, built: str, image: str) -> None:
 
 
 def _merge(fallback: Model, chosen: Model) -> dict[str, Any]:
-    """Return the `chosen` model, with the services and volumes that only `fallback` has.
+    """Return the compose configuration `chosen`, plus the services and volumes only in `fallback`.
 
     Such a service is not started, or else keeps running as an orphan.
     """
@@ -222,7 +225,7 @@ def _merge(fallback: Model, chosen: Model) -> dict[str, Any]:
 
 
 def _rename_volumes(earlier: Model, volumes: VolumeKeys) -> None:
-    """Give each volume of an earlier model the key that the newer one has for the same name."""
+    """Make an older compose configuration name each volume by the key that the newer one uses."""
     containers = (one for service in earlier["services"].values() for one in with_hooks(service))
     for mount in (mount for one in containers for mount in one.get("volumes") or ()):
         if mount["type"] == "volume" and (key := mount.get("source")):

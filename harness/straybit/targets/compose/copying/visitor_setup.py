@@ -21,9 +21,10 @@ _INTERPRETERS = {".py": b"#!/usr/bin/env python3\n", ".sh": b"#!/bin/bash\n"}
 
 
 def list_forwards(model: Model, containers: Mapping[str, ContainerDetails]) -> list[Forward]:
-    """Return where each port of `localhost` leads. `containers` are those of the original.
+    """Return the ports to forward from the visitor's `localhost` to the services of a copy.
 
-    The engine may choose another port at each start, so the one in the container works, too.
+    `containers` are those of the original. Docker may publish another host port at each start, so
+    the port number inside the container is forwarded, too.
     """
     outer, inner = [], []
     for name, service in model["services"].items():
@@ -47,9 +48,10 @@ def _outer_ports(service: Model, container: ContainerDetails | None, port: int) 
 
 
 def list_files(folder: Path, commands: Iterable[str]) -> Iterator[StoreFile]:
-    """Yield the files that commands name, and then the others in the folder that still fit.
+    """Yield the user's files to copy into the visitor: those that its commands name come first.
 
-    Raises TargetError if the named ones are too large, or cannot be read.
+    The other files in `folder` follow as far as they fit. Raises TargetError if the named ones are
+    too large, or cannot be read.
     """
     words = {word for command in commands for word in _PATH.findall(command)}
     paths = (Path(word) for word in words if not word.startswith("/") and ".." not in word)

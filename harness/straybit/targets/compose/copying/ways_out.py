@@ -24,9 +24,9 @@ _CAPABILITIES = {
 
 
 def find_ways_out(service: Model) -> Iterator[str]:
-    """Yield a clause for each setting that leads out of a copy, such as "it has `devices`".
+    """Yield a phrase for each compose setting with which a service could escape from a copy.
 
-    This ignores paths.
+    An example is "it has `devices`". Mounted paths are not checked here.
     """
     if is_manager(service):
         yield "it changes containers through the engine's socket"
@@ -87,7 +87,10 @@ def find_users_of_drivers(model: Model) -> Iterator[tuple[str, str]]:
 
 
 def lenders_of(service: Model) -> list[str]:
-    """Return the services whose namespaces or volumes a service or one of its hooks uses."""
+    """Return the other services whose namespaces or volumes a compose service shares.
+
+    Its `pre_start` hooks count, too.
+    """
     lenders = []
     for container in with_hooks(service):
         modes = (container.get(key) or "" for key in _NAMESPACES)

@@ -45,9 +45,9 @@ class _Server(socketserver.ThreadingUnixStreamServer):
 
 @contextmanager
 def engine_socket(host: str, explain_refusal: ExplainRefusal) -> Iterator[str]:
-    """Serve a guarded socket during the block, and yield its value for DOCKER_HOST.
+    """Serve a Unix socket that filters Docker API requests, and yield its value for DOCKER_HOST.
 
-    `host` is the engine's.
+    Requests that `explain_refusal` does not refuse are passed on to the engine at `host`.
     """
     with folder_for_sockets("guard") as folder:
         path = folder / "docker.sock"

@@ -23,7 +23,7 @@ _OF_OTHER_ENGINES = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKE
 
 
 class OriginalGuard:
-    """Refuses the user's code any request or connection that would reach the original.
+    """Blocks a test's connections and Docker requests that would reach the original application.
 
     It is thread-safe. Call `close`.
     """
@@ -41,7 +41,10 @@ class OriginalGuard:
 
     @contextmanager
     def active(self) -> Iterator[None]:
-        """Guard all threads during the block. Blocks may overlap. Raises EngineError."""
+        """Keep all threads from reaching the original application during the `with` block.
+
+        Blocks may overlap. Raises EngineError.
+        """
         with self._lock:
             if not self._block_count:
                 self._ports = read_ports(self._original)
@@ -59,36 +62,39 @@ class OriginalGuard:
                     self._activation.close()
 
     def close(self) -> None:
-        """Release the socket and the threads."""
+        """Close the filtering Docker socket, and end the threads that start child processes."""
         self._cleanup.close()
 
     def describe_ways(self) -> str:
-        """Return advice if a program of the latest block was kept from some ports."""
+        """Return advice on reaching the copy, if a child process was denied the original's ports.
+
+        Only the latest `with` block of `active` counts.
+        """
         return self._ports.describe_ways() if self._has_confined else ""
 
     @cached_property
     def variables(self) -> Mapping[str, str | None]:
-        """The variables that lead a docker client to the guard."""
+        """The environment variables that point a Docker client at straybit's filtering socket."""
         socket = engine_socket(self._original.engine.host, interception.explain_refused_request)
         host = self._cleanup.enter_context(socket)
         return {"DOCKER_HOST": host, **dict.fromkeys(_OF_OTHER_ENGINES)}
 
     def explain_refused_request(self, request: Request, body: bytes) -> str:
-        """Return why a request to the engine is refused, or an empty string."""
+        """Return why a test may not send a request to the Docker API, or an empty string."""
         with self._lock:
             if (owned := self._property) is None:
                 owned = self._property = read_property(self._original)
         return owned.explain_refusal(request, body)
 
     def explain_refused_address(self, host: str, port: int) -> str:
-        """Return why a connection is refused, or an empty string."""
+        """Return why a test may not connect to a host and port, or an empty string."""
         ports = self._ports
         if is_reading_original():
             ports = replace(ports, services={})
         return ports.explain_refusal(host, port)
 
     def start_program(self, start: Callable[[], None]) -> None:
-        """Call a function that starts a child process, and keep that from the original's ports."""
+        """Start a child process with `start`, so that it cannot connect to the original's ports."""
         ports = frozenset(self._ports.published)
         with self._lock:
             if ports and ports not in self._threads:

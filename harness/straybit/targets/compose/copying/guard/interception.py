@@ -24,20 +24,20 @@ from straybit.targets.compose.copying.guard.rules import Request
 
 
 class Checks(Protocol):
-    """What the hooks ask of a guard."""
+    """The interface of an object that keeps this process from reaching the original application."""
 
     @property
     def variables(self) -> Mapping[str, str | None]:
-        """The variables that lead a docker client to the guard."""
+        """The environment variables that point a Docker client at straybit's filtering socket."""
 
     def explain_refused_request(self, request: Request, body: bytes) -> str:
-        """Return why a request to the engine is refused, or an empty string."""
+        """Return why a test may not send a request to the Docker API, or an empty string."""
 
     def explain_refused_address(self, host: str, port: int) -> str:
-        """Return why a connection is refused, or an empty string."""
+        """Return why a test may not connect to a host and port, or an empty string."""
 
     def start_program(self, start: Callable[[], None]) -> None:
-        """Call a function that starts a child process."""
+        """Start a child process with `start`, so that it cannot connect to the original's ports."""
 
 
 _active: list[Checks] = []
@@ -45,7 +45,10 @@ _active: list[Checks] = []
 
 @contextmanager
 def intercepting(checks: Checks) -> Iterator[None]:
-    """Apply a guard to all threads during the block."""
+    """Let `checks` vet all connections, child processes and Docker requests during the block.
+
+    This applies to all threads of the process.
+    """
     _install_hooks()
     _active.append(checks)
     try:
@@ -55,9 +58,9 @@ def intercepting(checks: Checks) -> Iterator[None]:
 
 
 def explain_refused_request(request: Request, body: bytes) -> str:
-    """Return why any active guard refuses a request to the engine, or an empty string.
+    """Return why a test may not send a request to the Docker API, or an empty string.
 
-    All are asked, since a client may outlive the guard for which it was made.
+    Every active `Checks` object is asked, since a client may outlive the one for which it was made.
     """
     reasons = (checks.explain_refused_request(request, body) for checks in _active[:])
     return next(filter(None, reasons), "")
@@ -72,10 +75,10 @@ def _install_hooks() -> None:
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
-    """Refuse a connection to the original, as an audit hook.
+    """Refuse socket connections to the original application, as a hook for `sys.addaudithook`.
 
-    Lookups are refused, too, since some libraries, such as psycopg, resolve a name in Python and
-    connect in C.
+    DNS lookups are refused, too, since some libraries, such as psycopg, resolve a name in Python
+    and connect in C.
     """
     if not _active:
         return
@@ -95,9 +98,9 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def _guard_programs(initialize: Callable[..., None]) -> Callable[..., None]:
-    """Wrap `Popen.__init__`, so that each program starts under the active guard.
+    """Wrap `Popen.__init__`, so that a test's child processes cannot reach the original.
 
-    A test may give a program an environment that it has made before the guard was active.
+    An explicit `env` is changed, too, since a test may have built it before the protection began.
     """
 
     @wraps(initialize)
@@ -130,7 +133,7 @@ def _send(
     prepared: requests.PreparedRequest,
     **options: Any,  # noqa: ANN401 - those of requests
 ) -> requests.Response:
-    """Send a request of the Docker SDK, unless an active guard refuses it.
+    """Send a request of the Docker SDK, unless it would touch the original application.
 
     A client of the SDK that a module has made on import does not follow DOCKER_HOST.
     """

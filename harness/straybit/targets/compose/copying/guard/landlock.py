@@ -38,13 +38,13 @@ class ConfinedThread:
             self.call(lambda: _confine(ports))
 
     def call(self, function: Callable[[], T]) -> T:
-        """Call a function in the thread, and return its result."""
+        """Call a function in the thread whose TCP connections are restricted; return its result."""
         if os.getpid() != self._pid:  # a fork has no other thread
             return function()
         return self._thread.submit(function).result()
 
     def close(self) -> None:
-        """End the thread."""
+        """End the thread whose TCP connections are restricted."""
         self._thread.shutdown()
 
 

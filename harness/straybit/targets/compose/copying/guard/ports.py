@@ -22,22 +22,23 @@ _ENGINE_HOSTS = ("host-gateway", "host.docker.internal", "gateway.docker.interna
 
 
 class ServicePort(NamedTuple):
-    """A port in the containers of a service."""
+    """A compose service's name, and a port number inside its containers."""
 
     service: str
     port: int
 
     def describe_way(self) -> str:
-        """Return how a test reaches this port in the copy."""
+        """Return advice that tells the user how a test reaches a service's port in the copy."""
         return f'cluster.address("{self.service}", {self.port}) or ${address_variable(*self)}'
 
 
 @dataclass(frozen=True, kw_only=True)
 class OriginalPorts:
-    """The ports that the running original has `published`, by their numbers on the host.
+    """The network addresses at which a test could reach the running original application.
 
-    `services` has the service at each address of a container, if those are on this machine.
-    `engine_host` is the name of the engine's machine, if that is another one.
+    `published` has its published ports, by their numbers on the host. `services` has the service at
+    each IP address of a container, if those are on this machine. `engine_host` is the name of the
+    engine's machine, if that is another one.
     """
 
     published: Mapping[int, ServicePort]
@@ -58,13 +59,13 @@ class OriginalPorts:
         )
 
     def is_on_host(self, host: str) -> bool:
-        """Return whether a name or an address leads to the published ports."""
+        """Return whether a host name or IP address means this machine or the Docker engine's."""
         addresses = _resolve(host or "localhost")
         of_engine = _resolve(self.engine_host) if self.engine_host else set()
         return bool(addresses & of_engine) or any(map(_is_of_this_machine, addresses))
 
     def describe_ways(self) -> str:
-        """Return a sentence for a program that has failed, perhaps at one of these ports."""
+        """Return advice for a failed child process: what to use instead of the original's ports."""
         ways = (f"for {port}, use {one.describe_way()}" for port, one in self.published.items())
         return (
             "A program that a test starts cannot connect to the ports of your own application. "
@@ -90,7 +91,7 @@ def read_ports(original: Application) -> OriginalPorts:
 
 
 def refuse_calls_to_original(original: Application, may_call: Collection[str]) -> None:
-    """Raise TargetError if an entry of `may_call` leads to a port of the original."""
+    """Raise TargetError if a host that a copy may call (`may_call`) is the original itself."""
     if not may_call:
         return
     ports = read_ports(original)

@@ -34,24 +34,24 @@ class Request:
 
     @classmethod
     def parse(cls, method: str, url: str) -> Request:
-        """Return the request for a method and a URL."""
+        """Parse the HTTP method and URL of a request to the Docker API."""
         parts = urlsplit(url)
         return cls(method, _VERSION.sub("", unquote(parts.path)), dict(parse_qsl(parts.query)))
 
     @property
     def has_settings(self) -> bool:
-        """Whether the request's body is JSON that may name something of the original."""
+        """Whether a Docker API request has a JSON body that may name resources of the original."""
         return bool(_WITH_SETTINGS.fullmatch(self.path))
 
     @property
     def removes_volume_of_copy(self) -> bool:
-        """Whether the request removes a named volume of a copy, as `down --volumes` does."""
+        """Whether a Docker API request removes a copy's named volume, as `down --volumes` does."""
         return self.method == "DELETE" and bool(_VOLUME_OF_COPY.fullmatch(self.path))
 
 
 @dataclass(frozen=True, kw_only=True)
 class Property:
-    """What belongs to the original.
+    """The containers, volumes, networks, files and images of the original, which tests must spare.
 
     `paths` are those that it writes to, and `images` those of its images that the engine has.
     `inspect` takes a kind, such as `containers`, and a name or an id. It returns what the engine
@@ -68,7 +68,10 @@ class Property:
     inspect: Callable[[str, str], Json]
 
     def explain_refusal(self, request: Request, body: bytes) -> str:
-        """Return why a request is refused, or an empty string. Raises ValueError for a bad body."""
+        """Return why a test may not send a request to the Docker API, or an empty string.
+
+        Raises ValueError for a malformed body.
+        """
         settings = json.loads(body) if request.has_settings else {}
         for reason in self._find_reasons(request, settings):
             return (

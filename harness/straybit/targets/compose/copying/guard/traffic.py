@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 
 def guarded(function: Callable[P, T], guard: OriginalGuard | None) -> Callable[P, T]:
-    """Return a function that runs under the guard of a copy, if there is one."""
+    """Wrap a function so that it cannot reach the original application, if `guard` is given."""
     if guard is None:
         return function
 

@@ -30,20 +30,20 @@ _NETWORK = ("Id", "Created", "Scope", "Driver", "EnableIPv6", "IPAM")
 
 
 def describe_version(version: Json) -> Json:
-    """Return the view's answer to `/version`, from the engine's."""
+    """Filter the Docker API's reply to `/version` down to what a copy's services may see."""
     return _pick(version, _VERSION)
 
 
 def describe_info(info: Json) -> Json:
-    """Return the view's answer to `/info`, from the engine's."""
+    """Filter the Docker API's reply to `/info` down to what a copy's services may see."""
     return _pick(info, _INFO) | {"Name": "straybit", "Swarm": {"LocalNodeState": "inactive"}}
 
 
 @dataclass(frozen=True, kw_only=True)
 class Appearance:
-    """Describes a copy's containers and networks under the names of the original.
+    """Rewrites Docker API replies about a copy, so that its services see the original's names.
 
-    `network_keys` has the key in that model for the name of each network of the copy.
+    `network_keys` maps the name of each network of the copy to its key in the compose file.
     """
 
     project: str
@@ -52,11 +52,14 @@ class Appearance:
     network_keys: Mapping[str, str]
 
     def shows(self, labels: Mapping[str, str]) -> bool:
-        """Return whether the view shows a container with these labels: one of a known service."""
+        """Return whether a copy's services may see a container with these labels in the Docker API.
+
+        They see only the containers of the compose file's services.
+        """
         return labels.get(ONE_OFF) == "False" and labels.get(SERVICE) in self.model["services"]
 
     def describe_container(self, actual: Json) -> Json:
-        """Return the view's description of a container, from the engine's."""
+        """Rewrite Docker's description of a copy's container to use the original's names."""
         config, state = actual["Config"], actual["State"]
         labels = config["Labels"]
         service = self.model["services"][labels[SERVICE]]
@@ -84,7 +87,10 @@ class Appearance:
         }
 
     def describe_event(self, actual: Json) -> Json:
-        """Return the view's form of a container's event, with the fields of old clients."""
+        """Rewrite a Docker event of a copy's container to use the original's names.
+
+        The result also has the fields that old clients read.
+        """
         id, attributes = actual["Actor"]["ID"], actual["Actor"]["Attributes"]
         shown = self._labels_of(attributes) | _pick(attributes, ("image", "exitCode", "signal"))
         return {
@@ -97,7 +103,7 @@ class Appearance:
         }
 
     def describe_network(self, actual: Json) -> Json:
-        """Return the view's description of a network, from the engine's."""
+        """Rewrite Docker's description of a copy's network to use the original's names."""
         key = self.network_keys[actual["Name"]]
         declared = self._declared_network(key)
         return {
@@ -122,9 +128,10 @@ class Appearance:
         return (self.model.get("networks") or {}).get(key) or {}
 
     def _network_name(self, name: str) -> str:
-        """Return the original's name for a network of the copy.
+        """Return the name that one of a copy's Docker networks has in the original.
 
-        A mode such as `none` stays. Only the engine's default network is not declared.
+        A network mode such as `none` is returned unchanged. An undeclared network is Docker's
+        default one, `bridge`.
         """
         if name not in self.network_keys:
             return name
@@ -141,9 +148,9 @@ def _own_labels(settings: Model) -> dict[str, str]:
 
 
 def _published_ports(service: Model) -> Json:
-    """Return a service's published ports, in the form of the engine's API.
+    """Return a compose service's published ports, in the format of the Docker API.
 
-    A port that the engine chooses has the number 0. Of a range, the view shows the first.
+    A port that Docker chooses has the number 0. Of a range, only the first port is listed.
     """
     ports: Json = {}
     for port in service.get("ports") or ():

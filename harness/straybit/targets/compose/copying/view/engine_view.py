@@ -44,11 +44,10 @@ _CHANGES = (
 
 
 class EngineView:
-    """A read-only stand-in for the engine, which shows a copy to its `readers`.
+    """A read-only imitation of the Docker API, for services of a copy that use the Docker socket.
 
-    `project` is the copy's compose project.
-
-    Without readers, it starts nothing. The guardian must remove the run that `labels` name.
+    Those are the `readers`, and they see only the copy's compose `project`. Without readers, it
+    starts nothing. `guardian` must remove everything that has these `labels`.
     """
 
     def __init__(
@@ -74,7 +73,7 @@ class EngineView:
         self._failure = ""
 
     def open(self, networks: Mapping[str, str]) -> dict[str, str]:
-        """Start the view, and return the path of each reader's socket.
+        """Start a read-only imitation of the Docker API, and return each service's socket for it.
 
         Call this before the copy has containers.
 
@@ -127,9 +126,9 @@ class EngineView:
         self._cleanup.callback(_cancel, events)
 
     def _follow(self, events: Iterable[Json], agent: AgentProcess, appearance: Appearance) -> None:
-        """Pass each event of the copy's containers on to the view.
+        """Forward the Docker events of a copy's containers to the imitated API that it sees.
 
-        However this ends, the view is out of date from then on.
+        However this ends, that API is out of date from then on.
         """
         reason = "the engine has stopped reporting events"
         try:
@@ -155,7 +154,10 @@ class EngineView:
             raise
 
     def explain_refusals(self) -> dict[str, str]:
-        """Return a clause for each service that sent a refused request, also after `close`."""
+        """Return for each service of a copy which of its Docker API requests was refused, if any.
+
+        This also works after `close`.
+        """
         if self._agent is not None:
             try:
                 self._refusals = self._agent.ask(protocol.ListRefusals(), list[Refusal])
@@ -167,7 +169,7 @@ class EngineView:
         }
 
     def find_gaps(self) -> list[Gap]:
-        """Return a gap for each service that has not got from the view what the engine gives."""
+        """Return a gap for each service for which the copy's imitated Docker API was not enough."""
         reasons = self.explain_refusals()
         if self._failure:
             outdated = f"its view of the engine has failed ({self._failure})"
@@ -178,7 +180,7 @@ class EngineView:
         ]
 
     def close(self) -> None:
-        """End the view; safe to call twice."""
+        """Stop the imitation of the Docker API that a copy's services use; safe to call twice."""
         self.explain_refusals()
         self._agent = None
         self._cleanup.close()
@@ -195,9 +197,10 @@ def _inspect_network(name: str, api: APIClient) -> Json:
 
 
 def _cancel(events: docker.types.CancellableStream[Json]) -> None:
-    """Close a stream of events, if possible.
+    """Close a stream of Docker events, if possible.
 
-    The SDK cannot end a stream over SSH. The thread then ends at the next event.
+    The Docker SDK cannot end a stream over SSH. The thread that reads it then ends at the next
+    event.
     """
     with suppress(docker.errors.DockerException, OSError):
         events.close()

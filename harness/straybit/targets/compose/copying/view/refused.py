@@ -11,10 +11,10 @@ from straybit.targets.compose.description.links import Model, find_links
 def choose_left_out(
     refusals: Mapping[str, str], model: Model, *, needed: Collection[str], failed: Collection[str]
 ) -> dict[str, str]:
-    """Return those of the `refusals` whose services the next copy should lack.
+    """Choose the services to leave out of the next copy because their Docker requests were refused.
 
-    A service that still runs stays if it has callers, publishes a port or is a socket proxy.
-    Without it, other services would fail through no fault of theirs.
+    A service that still runs stays if it has callers, publishes a port or is a proxy for the Docker
+    socket. Without it, other services would fail through no fault of theirs.
     """
     called = {link.callee for link in find_links(model)}
     services = model["services"].items()

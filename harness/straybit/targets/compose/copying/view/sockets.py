@@ -50,11 +50,14 @@ def is_manager(service: Model) -> bool:
 
 
 def is_socket_proxy(service: Model) -> bool:
-    """Return whether a service offers the socket to others. It needs no privileges for a view."""
+    """Return whether a service is a proxy that offers the Docker socket to other services.
+
+    In a copy, it gets an imitation of that socket, and needs no privileges.
+    """
     return uses_engine(service) and bool(_SOCKET_PROXIES.search(service.get("image", "")))
 
 
 def view_mounts(settings: Model, view_socket: str) -> list[dict[str, Any]]:
-    """Return the mounts that put a view's socket wherever the original has the engine's."""
+    """Return the mounts that replace a service's Docker socket with a read-only imitation."""
     mount = {"type": "bind", "source": view_socket, "read_only": True}
     return [{**mount, "target": point} for point in socket_points(settings)]
