@@ -34,7 +34,7 @@ def is_working(engine: Engine, id: str, pid: int) -> bool:
 
 
 def has_working_thread(rows: Sequence[Sequence[str]], pid: str) -> bool:
-    """Return whether a process or a descendant is working, by the rows of `ps`.
+    """Return whether a process or one of its descendants is busy, judging by the output of `ps`.
 
     Each row has a pid, a parent and a state. A `healthcheck` is not a descendant of `pid`.
     """

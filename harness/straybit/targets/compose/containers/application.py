@@ -57,12 +57,14 @@ COMPOSE_TIMEOUT_S = 900.0
 class Application(ContainerGroup):
     """A compose application, running or not. If `files` is empty, compose uses its defaults.
 
-    If containers are running from these files, they are the application,
-    whatever project name, profiles and variables they were started with.
-    A description in a file of its own stands for its compose file, and raises TargetError if wrong.
-    So does a command with a single dollar sign by mistake before one of straybit's variables.
-    Secrets in the application's settings are registered for redaction.
-    A copy of it can rehearse the `update`, which by default is the next `up`.
+    If containers are running from these files, they are the application, whatever project name,
+    profiles and variables they were started with. Secrets in its settings are registered for
+    redaction. A copy of it can rehearse the `update`, which by default is the next `docker compose
+    up`.
+
+    `files` may name a description such as `straybit.yaml`, which stands for its compose file.
+    Raises TargetError if that description is wrong, or if a command has one dollar sign instead of
+    two before one of straybit's variables.
     """
 
     def __init__(
@@ -99,7 +101,7 @@ class Application(ContainerGroup):
             self._add_description(self.folder, self._implied_env_files)
 
     def on_engine(self, engine: Engine) -> Application:
-        """Return the same application with another client of its engine."""
+        """Return a clone of this application object that uses another Docker client."""
         other = copy(self)
         other.engine = engine
         return other
@@ -130,7 +132,7 @@ class Application(ContainerGroup):
         )
 
     def ask_compose(self, *arguments: str) -> str:
-        """Return the output of a compose command that only reads the files."""
+        """Run a `docker compose` command that only reads the files, and return its output."""
         return self._reader()(*arguments)
 
     def _reader(self, *more_options: str) -> FileReader:
@@ -151,7 +153,7 @@ class Application(ContainerGroup):
     # -- the running application -------------------------------------------------------------------
 
     def _find_running_project(self) -> str:
-        """Return the project that is running from the main file, or an empty string."""
+        """Return the name of the compose project that runs from the main compose file, or ""."""
         projects = set()
         for summary in self.engine.containers(CONFIG_FILES):
             labels = summary.labels
@@ -171,9 +173,9 @@ class Application(ContainerGroup):
         )
 
     def adopt_running_files(self) -> bool:
-        """Add the compose files that created the running containers.
+        """Add the compose files from which the application's running containers were created.
 
-        Return whether any run. Return whether any run.
+        Return whether any container is running.
         """
         running = self.summaries(*STARTED)
         if not running:
@@ -204,7 +206,10 @@ class Application(ContainerGroup):
         return True
 
     def _learn_secrets_of(self, running: Sequence[ContainerSummary]) -> None:
-        """Learn the secrets in the variables of running containers, as the files may differ."""
+        """Register the secrets in the environment of running containers, so that reports mask them.
+
+        The compose files may have other values by now.
+        """
         variables = []
         for summary in running:
             if details := self.inspect(summary.id):
@@ -216,7 +221,7 @@ class Application(ContainerGroup):
         learn_secrets(self.model, self._files_read, self._env_files, variables)
 
     def _add_description(self, project_dir: Path, env_files: Sequence[Path] = ()) -> None:
-        """Check the description in the compose files, and add the one in a file of its own."""
+        """Check the description in the compose files, and add any from a separate file."""
         if self.model.get(KEY):
             self._refuse_mistakes(self._look_up_variables)
         files = list(self._files_read)
@@ -261,15 +266,16 @@ class Application(ContainerGroup):
         dollars.refuse_mistakes(source, self._files_read, look_up)
 
     def _look_up_variables(self, names: Collection[str]) -> dollars.Variables:
-        """Ask compose for the values of some variables.
+        """Ask compose for the values that it would substitute for the given `$VARIABLES`.
 
-        The files are named, since compose looks for its default ones only as long as none is.
+        The compose files are passed explicitly, since compose looks for its default ones only if
+        none is named.
         """
         defaults = [] if self._options else [f"--file={file}" for file in self._files_read]
         return dollars.look_up_variables(self._reader(*defaults), names)
 
     def _read_running_model(self, running: Collection[str]) -> Model:
-        """Return a model with an entry for each running service, even if the files have none."""
+        """Read the compose configuration, and add each running service that it lacks."""
         try:
             model = self._read_model()
         except EngineError:
@@ -286,7 +292,7 @@ class Application(ContainerGroup):
         return {**model, "services": services}
 
     def model_with_profiles(self) -> Model:
-        """Return the model with the services of all profiles that can be read."""
+        """Return the compose configuration with the services of all profiles that can be read."""
         with suppress(EngineError):  # two profiles may exclude each other, or one may lack a file
             return self._read_model("--profile=*")
         models = []
@@ -296,11 +302,11 @@ class Application(ContainerGroup):
         return _merge(models) if models else self._read_model("--profile=*")
 
     def read_variables(self) -> dict[str, str]:
-        """Return the variables that compose has for the main files."""
+        """Return the variables from `.env` and the environment that compose files can use."""
         return {**dict(read_env_files(self._env_files[-1])), **users_environment()}
 
     def read_included_variables(self) -> dict[str, str]:
-        """Return the variables that compose has only for the files of `include`."""
+        """Return the variables that only the files in a compose file's `include` can use."""
         return dict(read_included_env_files(with_referenced(self._files_read)))
 
     def _read_model(self, *options: str) -> Model:
@@ -330,9 +336,10 @@ class Application(ContainerGroup):
         return containers
 
     def connections(self) -> Counter[ComposeLink]:
-        """Count the connections that are open or were closed in the last minute.
+        """Count the TCP connections that each service has open, or has closed in the last minute.
 
-        Connections to proxies are ignored. An external callee is identified by its address.
+        Connections to straybit's proxies are ignored. A server outside the application is
+        identified by its address.
         """
         owners = {address: summary for summary in self.members() for address in summary.addresses}
         services = set(map(self.service_in, self.summaries("running")))
@@ -354,7 +361,7 @@ class Application(ContainerGroup):
 
 
 def _merge(models: Sequence[Model]) -> Model:
-    """Merge the models that the same compose files have with different profiles."""
+    """Merge the configurations that the same compose files give with different profiles."""
     merged = dict(models[0])
     for kind in ("services", "networks", "volumes", "configs", "secrets"):
         merged[kind] = {name: one for model in models for name, one in model.get(kind, {}).items()}
@@ -362,5 +369,5 @@ def _merge(models: Sequence[Model]) -> Model:
 
 
 def _existing_files(paths: str) -> list[Path]:
-    """Return the files in a comma-separated list that still exist."""
+    """Parse a comma-separated list of paths, and return the files that still exist."""
     return [Path(name).resolve() for name in paths.split(",") if os.path.isfile(name)]  # noqa: PTH113 - it ignores files that this user may not see

@@ -33,8 +33,9 @@ It gets what the engine says about the container, and a test for the ids of the 
 class CopyVersion:
     """The content of a copy's compose file, before or after an update.
 
-    In `whole_model`, the services also wait for the jobs that the original has finished.
-    `with_jobs` has the services, and the jobs that `up` would run again.
+    In `whole_model`, the services also wait for the one-off jobs, such as migrations, that have
+    finished in the original. `with_jobs` names the services, and the jobs that `docker compose up`
+    would run again.
     """
 
     model: Model
@@ -42,7 +43,7 @@ class CopyVersion:
     with_jobs: Sequence[str]
 
     def with_services_of(self, other: CopyVersion, names: Collection[str]) -> CopyVersion:
-        """Return the version in which some services have the settings of another version."""
+        """Return a copy's compose configuration with the services in `names` taken from `other`."""
         return CopyVersion(
             model=_mix(self.model, other.model, names),
             whole_model=_mix(self.whole_model, other.whole_model, names),
@@ -57,11 +58,12 @@ def _mix(old: Model, new: Model, names: Collection[str]) -> Model:
 
 
 class ApplicationCopy(Application):
-    """A copy of an application: the compose project in `file`, at first in `first_version`.
+    """A copy of an application, which runs as the compose project in `file`.
 
-    Its `next_version` has the changes of `next_up`, unless that has gaps.
-    Its own `model` also has the description, and the `ports` that the original publishes.
-    Compose gets the `variables` with each command.
+    It starts with the configuration `first_version`. `next_version` has the changes that the next
+    `docker compose up` would make (`next_up`), unless a copy cannot make them. Its `model` also has
+    the description, and the `ports` that the original publishes. Compose gets the `variables` with
+    each command.
     """
 
     def __init__(
@@ -132,7 +134,10 @@ class ApplicationCopy(Application):
         """Makes sure that the anonymous volumes of the copy's containers are removed in the end."""
 
     def use(self, version: CopyVersion) -> None:
-        """Write the compose files of a version. Its containers follow at the next `up`."""
+        """Write a copy's compose files with the configuration in `version`.
+
+        The containers only change at the next `docker compose up`.
+        """
         self.version = version
         self.file.write_text(json.dumps(version.model, indent=2))
         self.whole_file.write_text(json.dumps(version.whole_model, indent=2))
@@ -152,7 +157,10 @@ class ApplicationCopy(Application):
         self.model = {**self._all_profiles, "services": active}
 
     def begin_with_next(self, services: Collection[str]) -> None:
-        """Give only some services their next settings, and make that the `first_version`."""
+        """Apply a pending update to the given services only, in the copy's compose files.
+
+        The result becomes the `first_version`, from which later updates begin.
+        """
         self.first_version = self.first_version.with_services_of(self.next_version, services)
         self.next_up = self.next_up.without(services)
         if self.next_up.gaps or not self.next_up.changes:
@@ -162,12 +170,12 @@ class ApplicationCopy(Application):
 
     @property
     def with_jobs(self) -> Sequence[str]:
-        """The copy's services, and the jobs that `up` would run again after `down`."""
+        """The copy's services, plus the one-off jobs that `docker compose up` runs after `down`."""
         return self.version.with_jobs
 
     @property
     def has_update(self) -> bool:
-        """Whether the next `up` would change the copy."""
+        """Whether the next `docker compose up` would change the copy."""
         return self.version is not self.next_version
 
     @override
@@ -176,7 +184,7 @@ class ApplicationCopy(Application):
         return msgspec.structs.replace(call, env=self._variables)
 
     def compose_whole(self, *arguments: str) -> ComposeCall:
-        """Build a `docker compose` command for the file that includes the jobs."""
+        """Build a `docker compose` command for the copy that also covers its one-off jobs."""
         call = self.compose(*arguments)
         own, whole = f"--file={self.file}", f"--file={self.whole_file}"
         options = tuple(whole if option == own else option for option in call.options)

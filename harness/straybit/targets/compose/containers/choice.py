@@ -13,9 +13,10 @@ from straybit.targets.compose.containers.selection import Selection
 
 @dataclass(frozen=True)
 class ApplicationChoice:
-    """Compose `files`, or the names and labels of containers. Raises ValueError for both.
+    """The application that the user has asked to test: compose files, or selected containers.
 
-    If all are empty, compose finds its file.
+    Containers are selected by name or by label. If nothing is given, compose finds its default
+    file. Raises ValueError if there are both files and containers.
     """
 
     files: Sequence[str] = ()
@@ -27,7 +28,7 @@ class ApplicationChoice:
             raise ValueError("--file cannot be used with --container or --label.")
 
     def find(self, engine: Engine) -> ContainerGroup:
-        """Return the application. Raises EngineError."""
+        """Return the application that the user's files or containers select. Raises EngineError."""
         if self.containers or self.labels:
             return Selection(engine, self.containers, self.labels)
         return Application(engine, self.files)

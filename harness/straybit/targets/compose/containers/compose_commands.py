@@ -30,7 +30,7 @@ _LASTING = ("always", "unless-stopped")
 
 
 class FailedJob(NamedTuple):
-    """The `name` of a job's container, and the `status` with which it has exited."""
+    """A one-off job that has failed: the `name` of its container, and its exit `status`."""
 
     name: str
     status: int
@@ -40,10 +40,10 @@ class FailedJob(NamedTuple):
 
 
 class ComposeCommands:
-    """The compose commands that stop, create and start the containers of a copy.
+    """Runs the `docker compose` commands that stop, create and start the containers of a copy.
 
-    With `with_jobs`, they also run the jobs that the original has finished. Methods raise
-    BackendError.
+    With `with_jobs`, they also run the one-off jobs, such as migrations, that have finished in the
+    original. Methods raise BackendError.
     """
 
     def __init__(
@@ -61,7 +61,10 @@ class ComposeCommands:
         self._command = copy.compose_whole if with_jobs else copy.compose
 
     def _select(self, names: Collection[str]) -> list[str]:
-        """Return the arguments that select these containers, or without names all services."""
+        """Return the `docker compose` arguments that select the services of some containers.
+
+        If `names` is empty, they select all services.
+        """
         chosen = set(map(service_of, names or self._services.names))
         if self._with_jobs and not names:
             return sorted(chosen.union(self._copy.with_jobs))
@@ -69,7 +72,10 @@ class ComposeCommands:
 
     @contextmanager
     def stopping(self, names: Collection[str]) -> Iterator[None]:
-        """Excuse the exits of containers during the block, which must stop those in `names`."""
+        """Treat container exits during the block as intended, so that they count as no crash.
+
+        The block must stop the containers in `names`.
+        """
         services = self._services
         running = [name for name in services.names if services.ended(name) is None]
         for name in names:
@@ -86,7 +92,7 @@ class ComposeCommands:
                     services.expect_no_exit(name)
 
     def down(self) -> None:
-        """Stop and remove all containers."""
+        """Stop and remove all containers of the copy with `docker compose down`."""
         with waiting_for("`docker compose down`"):
             self._guardian.do(self._copy.compose_whole("down", "--remove-orphans"))
 
@@ -97,16 +103,19 @@ class ComposeCommands:
         self._guardian.do(DockerCall(("rm", services.id_of(name))))
 
     def create(self, names: Collection[str] = ()) -> None:
-        """Create the containers as `up` would, without starting them.
+        """Create the copy's containers as `docker compose up` would, without starting them.
 
-        Also verify that none of them has the user's files.
+        Also verify that none of them can change the original's files.
         """
         with waiting_for("compose to create the containers"):
             self._guardian.do(self._command("up", "--no-start", *self._select(names)))
         self.follow_creation()
 
     def follow_creation(self) -> None:
-        """Wait until the new containers are known, and verify that none has the user's files."""
+        """Wait until Docker has reported the copy's new containers, and check their isolation.
+
+        None of them may be able to change the original's files.
+        """
         copy, services = self._copy, self._services
         copy.note_volumes()
         summaries = copy.by_name()
@@ -121,19 +130,22 @@ class ComposeCommands:
             raise EngineError("the engine has not reported the new containers")
 
     def relabel(self, names: Collection[str]) -> None:
-        """Make the next `create` replace these containers, as a new image would."""
+        """Change a label on services, so that compose replaces their containers as in an update."""
         changes = json.loads(self._copy.adjustments or '{"services": {}}')
         for service in map(service_of, names):
             changes["services"][service] = {"labels": {_LABEL: secrets.token_hex(4)}}
         self._copy.adjustments = json.dumps(changes)
 
     def stop(self, names: Collection[str]) -> None:
-        """Stop the services of these containers."""
+        """Run `docker compose stop` for the services of the given containers."""
         with waiting_for("`docker compose stop`"):
             self._guardian.do(self._command("stop", *sorted(set(map(service_of, names)))))
 
     def up(self, names: Collection[str] = ()) -> str:
-        """Start these containers, or else all. Return compose's error, or an empty string."""
+        """Run `docker compose up` for the given containers, or else for all services.
+
+        Return compose's error message, or an empty string.
+        """
         services = self._services
         services.leaving.update(name for name in services if name not in services.names)  # jobs
         call = self._command("up", "--detach", "--no-recreate", *self._select(names))
@@ -148,7 +160,7 @@ class ComposeCommands:
         return error
 
     def follow_starts(self, names: Collection[str]) -> None:
-        """Wait until the starts of these containers, or else of all, are known."""
+        """Wait until Docker has reported the start of the given containers, or else of all."""
         services = self._services
         services.replacements.catch_up()
         LIVE.wait_until(self._are_starts_known, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
@@ -169,7 +181,10 @@ class ComposeCommands:
         return not any(services.status(name) in STARTED for name in waiting)
 
     def _list_others(self) -> list[str]:
-        """Return the running containers that are not under test, and are not meant to stay up."""
+        """Return the copy's running containers that may be one-off jobs.
+
+        Those are not under test, and have no restart policy that keeps them up.
+        """
         settings = self._copy.model_with_profiles()["services"]
         others = []
         for name, summary in self._copy.by_name().items():
@@ -179,23 +194,23 @@ class ComposeCommands:
         return others
 
     def _have_all_finished(self) -> bool:
-        """Return whether all containers that are not meant to stay up have exited.
+        """Return whether all of the copy's containers that may be one-off jobs have exited.
 
-        A service that is new may be a job, or may never end.
+        A service that is new may be such a job, or may never end.
         """
         return not self._list_others()
 
     def list_running_jobs(self) -> list[str]:
-        """Return the jobs that have finished before, and are still running now."""
+        """Return the one-off jobs that finished in the original, and still run in the copy."""
         known = self._copy.first_version.with_jobs
         return [name for name in self._list_others() if service_of(name) in known]
 
     def describe_failed_jobs(self) -> Iterator[str]:
-        """Yield a clause for each job that has exited with an error."""
+        """Yield a phrase for each one-off container, such as a migration, that has failed."""
         return map(str, self.find_failed_jobs())
 
     def find_failed_jobs(self) -> Iterator[FailedJob]:
-        """Yield each job that has exited with an error."""
+        """Yield each one-off container, such as a migration, that has exited with an error."""
         for name, summary in self._copy.by_name().items():
             details = None if name in self._services.names else self._copy.inspect(summary.id)
             if details and details.state.exit_code:

@@ -43,11 +43,12 @@ _KILLED = "137"
 
 
 class ComposeContainers(Containers):
-    """The containers of a user's application, by name. Methods raise BackendError.
+    """Stops, starts and watches the containers of a user's application, by name.
 
-    `names` lists the containers under test. It excludes finished jobs.
-    `say` announces what the user has not asked for. `may_restart` is as in `Description`.
-    Without `is_attached`, a container that replaces another bypasses the proxies.
+    `names` lists the containers under test, without one-off jobs that have finished. `say` tells
+    the user of actions that they have not asked for. `may_restart` is as in `Description`. Without
+    `is_attached`, a container that replaces another bypasses straybit's proxies. Methods raise
+    BackendError.
     """
 
     event_kinds = (*Containers.event_kinds, "create", "destroy")
@@ -113,7 +114,7 @@ class ComposeContainers(Containers):
         return PortKeeper(name, partial(self.inspect, name), self._say, self.route)
 
     def forget_past(self) -> None:
-        """Ignore all exits and log lines so far."""
+        """Forget all container exits and log lines so far, so that no later trial reports them."""
         self.forget_exits()
         self.unread_logs.skip_to_end(self.names)
 
@@ -131,7 +132,7 @@ class ComposeContainers(Containers):
                     self._say(line)
 
     def _read_details(self, name: str) -> None:
-        """Keep a container's settings, and register the secrets in its environment."""
+        """Inspect a container, cache the result, and register its secrets for masking."""
         self.details[name] = self.inspect(name)
         for assignment in self.details[name].config.env:
             variable, _, value = assignment.partition("=")
@@ -157,7 +158,7 @@ class ComposeContainers(Containers):
         return self.clock.from_unix(self.inspect(name).state.started_unix)
 
     def engine_names(self, names: Iterable[str]) -> tuple[str, ...]:
-        """Return the names that the engine has for these containers."""
+        """Return Docker's own names for containers that straybit names after their services."""
         return tuple(self._engine_names[name] for name in names)
 
     def replicas_of(self, service: str) -> list[str]:
@@ -165,7 +166,7 @@ class ComposeContainers(Containers):
         return [name for name in self.names if service_of(name) == service]
 
     def close(self) -> None:
-        """Stop following the engine's events, and release the kept ports."""
+        """Stop following Docker's events, and release the host ports reserved for containers."""
         self.limits.close()
         for keeper in self._keepers.values():
             keeper.close()
@@ -174,14 +175,14 @@ class ComposeContainers(Containers):
     # -- straybit's own containers -----------------------------------------------------------------
 
     def switch(self, name: str, id: str) -> None:
-        """Move a name to another container. Neither of them may be running."""
+        """Make a node's name refer to another container. Neither container may be running."""
         addresses = self.details[name].network_settings  # it will get these when it starts
         self.unread_logs.save(name)
         self._use_container(name, id)
         self.details[name] = msgspec.structs.replace(self.details[name], network_settings=addresses)
 
     def admit(self, name: str, id: str) -> None:
-        """Put a new container under test. It holds nothing that a stop could destroy."""
+        """Add a new container to those under test. It is empty, so it may always be stopped."""
         self.starting(name)
         self.expect_exit(name)
         self._use_container(name, id)
@@ -193,7 +194,7 @@ class ComposeContainers(Containers):
         self.names = [*self.names, name]
 
     def forget(self, name: str) -> None:
-        """Undo `admit` for a container that has exited."""
+        """Remove an exited container from those under test, which undoes `admit`."""
         self.names = [other for other in self.names if other != name]
         self._containers = {one: id for one, id in self._containers.items() if one != name}
         self._keepers[name].close()
@@ -265,7 +266,7 @@ class ComposeContainers(Containers):
         return super().cause(name, status or 1)
 
     def _replace(self, name: str, id: str) -> None:
-        """Move a name to a container that has not started yet."""
+        """Make a node's name refer to a replacement container, which has not started yet."""
         if name in self._told_to_stop:
             self.excuse_stop(name)
         self._containers[name] = id
@@ -275,7 +276,10 @@ class ComposeContainers(Containers):
             self.lose(name, "its new container bypasses the proxies; see `straybit doctor`")
 
     def _finish_replacement(self, name: str) -> None:
-        """Update the engine's name and the stop rules for a new container that has started."""
+        """Refresh the cached facts about a node whose replacement container has just started.
+
+        Those are Docker's name for the container, and whether it may be stopped.
+        """
         with suppress(EngineError):  # it may be gone already
             self._engine_names[name] = self.inspect(name).name
             self._update_stop_rules()
@@ -294,7 +298,7 @@ class ComposeContainers(Containers):
         return self._keepers[service].address(port)
 
     def _follow_ports(self, name: str) -> None:
-        """Keep the ports of a container that may have exited or restarted by itself."""
+        """Keep a container's published ports reserved, in case it exited or restarted by itself."""
         try:
             self._keepers[name].update()
         except EngineError as error:
@@ -328,18 +332,21 @@ class ComposeContainers(Containers):
         return self._stop_rules.refusal(self.replicas_of(service))
 
     def may_restart(self, service: str) -> bool:
-        """Return whether a restart destroys nothing, or only what the user has allowed."""
+        """Return whether restarting a service destroys nothing, or only what the user allows."""
         return self.stop_refusal(service) is None
 
     def require_stoppable(self, service: str, action: str) -> None:
-        """Raise FlipIdError if there is a `stop_refusal`. `action` is a word such as `killed`."""
+        """Raise FlipIdError if stopping a service would destroy something of the user's.
+
+        `action` is a word for the message, such as `killed`.
+        """
         if refusal := self.stop_refusal(service):
             raise FlipIdError(
                 f"{service} cannot be {action}, because {refusal.reason}. {refusal.advice}."
             )
 
     def with_guests(self, names: Collection[str]) -> list[str]:
-        """Return these containers and those that share their namespaces, except finished jobs."""
+        """Return the given containers, plus the others under test that share their namespaces."""
         group = self._stop_rules.with_guests(names) if names else []
         return [name for name in group if name in names or name in self.names]
 
@@ -360,7 +367,7 @@ class ComposeContainers(Containers):
             self._keepers[victim].update()
 
     def terminate(self, name: str, *, grace_s: int = GRACE_S) -> None:
-        """Stop a container. Raises FlipIdError if that would destroy something."""
+        """Stop a container. Raises FlipIdError if that would destroy something, such as a tmpfs."""
         if self.ended(name) is None:
             self.require_stoppable(service_of(name), "stopped")
             self.note_first_process(name)
@@ -368,7 +375,7 @@ class ComposeContainers(Containers):
             self._keepers[name].update()
 
     def note_first_process(self, name: str) -> None:
-        """Record the first process of a container that is about to be stopped."""
+        """Record which program is PID 1 in a container that is about to be stopped."""
         self.first_processes[name] = find_first_process(self._engine, self.id_of(name))
 
     def start(self, name: str, *, wait: bool = False) -> None:
@@ -412,7 +419,10 @@ class ComposeContainers(Containers):
         return DEFAULT_GRACE_S if grace_s is None or grace_s < 0 else grace_s
 
     def stop_together(self, names: Collection[str], *, is_patient: bool = False) -> None:
-        """Stop containers, and those in their namespaces. `is_patient` gives each its own grace."""
+        """Stop the given containers, and the containers that share their namespaces.
+
+        With `is_patient`, each gets its own stop timeout instead of straybit's.
+        """
         to_stop = [name for name in self.with_guests(names) if self.ended(name) is None]
         for name in to_stop:
             self.require_stoppable(service_of(name), "restarted")
@@ -420,7 +430,10 @@ class ComposeContainers(Containers):
             self.terminate(name, grace_s=self.grace_of(name) if is_patient else GRACE_S)
 
     def start_together(self, names: Collection[str]) -> None:
-        """Start what `stop_together` has stopped, without waiting for health or proxies."""
+        """Start stopped containers and those in their namespaces, without waiting for health.
+
+        This does not wait for straybit's proxies either.
+        """
         for name in self.with_guests(names):
             if self.ended(name) is not None:  # its restart policy may have been faster
                 self.start(name)
@@ -428,7 +441,7 @@ class ComposeContainers(Containers):
     # -- logs --------------------------------------------------------------------------------------
 
     def without_log(self) -> list[str]:
-        """Return the containers whose log the engine does not keep. It reads as empty."""
+        """Return the containers whose log Docker does not keep, so that it reads as empty."""
         return [name for name in self.names if not self._has_log(name)]
 
     def _has_log(self, name: str) -> bool:

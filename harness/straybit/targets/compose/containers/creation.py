@@ -35,9 +35,9 @@ def inspect_with_network_names(id: str, api: APIClient) -> dict[str, Any]:
 
 
 def create_container(engine: Engine, guardian: Guardian, name: str, body: Mapping[str, Any]) -> str:
-    """Return the id of a new container. Raises EngineError.
+    """Create a container in all its networks, and return its id. Raises EngineError.
 
-    Before version 25, the engine creates a container in only one network.
+    Before version 25, Docker creates a container in only one network.
     """
     others = dict(body["NetworkingConfig"]["EndpointsConfig"])
     mode = body["HostConfig"]["NetworkMode"]
@@ -48,7 +48,7 @@ def create_container(engine: Engine, guardian: Guardian, name: str, body: Mappin
 
 
 def connect(name: str, places: Mapping[str, Mapping[str, Any]], api: APIClient) -> None:
-    """Give a container its place in each of these networks."""
+    """Connect a container to Docker networks, with its addresses and aliases in each."""
     for network, place in places.items():
         addresses = place.get("IPAMConfig") or {}
         api.connect_container_to_network(

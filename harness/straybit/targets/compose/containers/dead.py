@@ -17,11 +17,10 @@ _ENGINE_SOCKETS = ("docker.sock", "podman.sock")
 
 
 def find_dead(containers: ComposeContainers, since: float = -math.inf) -> list[str]:
-    """Return the containers that have crashed after `since`, and that nothing restarts.
+    """Return the containers that have crashed after the time `since`, and that nothing restarts.
 
-    Raises BackendError.
-
-    The engine says `restarting` for as long as a restart policy has attempts left.
+    Docker reports the status `restarting` for as long as a restart policy has attempts left. Raises
+    BackendError.
     """
     until = LIVE.now() - RESTART_GAP_S
     exited = []
@@ -36,6 +35,6 @@ def find_dead(containers: ComposeContainers, since: float = -math.inf) -> list[s
 
 
 def _has_supervisor(containers: ComposeContainers) -> bool:
-    """Return whether a service can talk to the engine, and so may start the others."""
+    """Return whether any service mounts the Docker socket, and so may restart the others."""
     mounts = (mount for name in containers.names for mount in containers.details[name].mounts)
     return any(mount.source.endswith(_ENGINE_SOCKETS) for mount in mounts)

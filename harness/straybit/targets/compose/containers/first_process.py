@@ -19,9 +19,9 @@ It passes the signal on to its child, and to no other process.
 
 @dataclass(frozen=True, kw_only=True)
 class FirstProcess:
-    """A container's first process: its `program`, and those of its `children`.
+    """A container's main process, which gets the stop signal: its program and its children's.
 
-    `caught` is a mask of the signals that it handles.
+    `caught` is a bit mask of the signals that it handles.
     """
 
     program: str
@@ -31,15 +31,15 @@ class FirstProcess:
 
     @property
     def server_of_shell(self) -> str:
-        """The child that the process waits for, if it is a shell.
+        """The child program that a container's main process waits for, if that process is a shell.
 
-        A loop that only sleeps has none.
+        A shell loop that only sleeps has none.
         """
         servers = (child for child in self.children if child != "sleep")
         return next(servers, "") if self.program in _SHELLS else ""
 
     def handles(self, signal_number: int) -> bool:
-        """Return whether the process has a handler for a signal.
+        """Return whether a container's main process has a handler for a signal.
 
         Without one, Linux sends no signal to PID 1.
         """
@@ -57,9 +57,9 @@ def find_first_process(engine: Engine, id: str) -> FirstProcess | None:
 
 
 def parse_processes(rows: Sequence[Sequence[str]], pid: str) -> FirstProcess:
-    """Return the first process from rows of `ps`: a pid, a parent, a mask and a command.
+    """Parse the output of `ps` into a description of a container's main process.
 
-    Raises ValueError and LookupError.
+    Each row has a pid, a parent, a signal mask and a command. Raises ValueError and LookupError.
     """
     programs = {row[0]: _program_of(row[-1]) for row in rows}
     masks = {row[0]: int(row[2], 16) for row in rows}

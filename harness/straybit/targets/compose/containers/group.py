@@ -25,10 +25,11 @@ STARTED = ("running", "paused", "restarting")
 
 
 class ContainerGroup(ABC):
-    """The base of compose applications and of containers that the user selects.
+    """The containers of one application: a compose project, or containers that the user selects.
 
-    `project` names the application. All its containers have `label`, unless that is empty.
-    `model` has an entry for each service. Methods raise EngineError.
+    This is an abstract base class. `project` names the application. All its containers have
+    `label`, unless that is empty. `model` has the settings of each service, as in a compose file.
+    Methods raise EngineError.
     """
 
     engine: Engine
@@ -38,24 +39,24 @@ class ContainerGroup(ABC):
 
     @abstractmethod
     def members(self) -> list[ContainerSummary]:
-        """Return all containers, including those that run the test."""
+        """Return all of the application's containers, even those that only run the tests."""
 
     @abstractmethod
     def service_in(self, summary: ContainerSummary) -> str:
-        """Return the service of a member, or an empty string if it is not a service."""
+        """Return the service to which a container belongs, or "" if it belongs to none."""
 
     @property
     def run_label(self) -> str:
-        """The label value of the containers and other resources that straybit adds."""
+        """The value of the Docker label that marks what straybit adds to an application."""
         return f"straybit-{self.project}"
 
     def summaries(self, *states: str) -> list[ContainerSummary]:
-        """Return the containers of services. Filter by `states`, if given."""
+        """Return the containers of the application's services; only those in `states`, if given."""
         services = [summary for summary in self.members() if self.service_in(summary)]
         return [summary for summary in services if not states or summary.state in states]
 
     def by_name(self) -> dict[str, ContainerSummary]:
-        """Return the containers of services. Those of `web` are `web`, `web#2`, and so on."""
+        """Return the application's containers by name: `web`, `web#2` and so on for `web`."""
         named: dict[str, ContainerSummary] = {}
         replicas: dict[str, int] = {}
         for summary in sorted(self.summaries(), key=_replica_order):
@@ -77,7 +78,10 @@ class ContainerGroup(ABC):
         """Raise EngineError if a container of a copy has something of the original."""
 
     def gate_addresses(self) -> set[str]:
-        """Return the addresses from which straybit calls a copy. They last as long as the copy."""
+        """Return the IP addresses from which straybit's own connections to a copy come.
+
+        They last as long as the copy.
+        """
         return set()
 
     def has_tmpfs(self, details: ContainerDetails) -> bool:
@@ -112,22 +116,20 @@ class ContainerGroup(ABC):
         return find_links(self.model, self.exposed_ports())
 
     def await_health_checks(self) -> None:
-        """Wait until no service is starting."""
+        """Wait until no container's Docker health status is `starting` any more."""
         LIVE.wait_until(lambda: not self._with_status("starting"), READY_S, every_s=0.1)
 
     def await_health(self) -> None:
-        """Wait until no service is starting, and raise EngineError unless all are healthy.
-
-        Raises EngineError unless all services are healthy then.
-        """
+        """Wait for the containers' Docker health checks; raise EngineError unless all pass."""
         self.await_health_checks()
         if unhealthy := self._with_status("starting", "unhealthy", "Paused"):
             raise StartError("\n".join(self.explain_failures(unhealthy[0].id)))
 
     def explain_failures(self, *unready: str) -> list[str]:
-        """Explain each container that has failed, is unhealthy, or has one of these ids.
+        """Return an explanation for each container that has exited with an error or is unhealthy.
 
-        Those that have exited come first, since they may be why the others are unhealthy.
+        The containers whose ids are in `unready` count as unhealthy. Those that have exited come
+        first, since they may be why the others are unhealthy.
         """
         exited, unhealthy = [], []
         for name, summary in self.by_name().items():
@@ -162,7 +164,7 @@ class ContainerGroup(ABC):
         return []
 
     def _with_status(self, *words: str) -> list[ContainerSummary]:
-        """Return the started containers whose status has one of these words."""
+        """Return the started containers whose Docker status text has any of the given words."""
         started = self.summaries(*STARTED)
         return [summary for summary in started if any(word in summary.status for word in words)]
 

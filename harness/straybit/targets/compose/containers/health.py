@@ -25,9 +25,10 @@ HEALTH_TIMEOUT_S = 10.0
 
 
 class ContainerHealth:
-    """A check of each container's health, by `healthy`, its driver or its `healthcheck`.
+    """Checks whether each container of an application is healthy now.
 
-    For a container with a driver, `driver_probe` returns the function that says what is wrong.
+    It uses the description's `healthy` command, the store's driver, or Docker's `healthcheck`. For
+    a container with a driver, `driver_probe` returns the function that says what is wrong.
     """
 
     def __init__(
@@ -50,9 +51,9 @@ class ContainerHealth:
         return [name for name in names if self._counts(name)]
 
     def _counts(self, name: str) -> bool:
-        """Return whether a container's health is checked here.
+        """Return whether a container is included in the general health check of the nodes.
 
-        The `callers` and the visitor have probes of their own, after those of the stores.
+        Callers and the visitor are not: they have probes of their own, after those of the stores.
         """
         services = self._services
         is_dependent = service_of(name) in services.description.callers or services.is_visitor(name)
@@ -72,22 +73,25 @@ class ContainerHealth:
         return problems
 
     def failures(self) -> list[Problem]:
-        """Return a problem for each command that fails or times out."""
+        """Run the containers' health checks, and return a problem for each that fails or hangs."""
         calls = [partial(self.failure_of, name) for name in self._names if self.has_command(name)]
         results = LIVE.together(calls, at_once=MAX_COMMANDS_AT_ONCE)
         return [failure for failure in results if failure]
 
     def has_command(self, name: str) -> bool:
-        """Return whether a container has a `healthy`, a driver or a `healthcheck`."""
+        """Return whether a container has a health check: `healthy`, a driver or a `healthcheck`."""
         return bool(self._driver_of(name) or self._command_of(name))
 
     def has_healthcheck(self, name: str) -> bool:
-        """Return whether a container is checked by its `healthcheck`, and not by `healthy`."""
+        """Return whether a container's health is judged by its Docker `healthcheck`.
+
+        It is not if the description has a `healthy` command for it.
+        """
         command = self._command_of(name)
         return command is not None and command.key == "healthcheck"
 
     def failure_of(self, name: str) -> Problem | None:
-        """Return how the command of one container fails; None if it passes, or there is none."""
+        """Run one container's health check, and return the problem if it fails, or else None."""
         services = self._services
         if name not in services.names and service_of(name) not in services.description.healthy:
             return None  # a job that has finished
@@ -104,13 +108,16 @@ class ContainerHealth:
         return Problem(ProblemKind.UNHEALTHY, f"{name} is unhealthy: {reason}", name, output=output)
 
     def own_failure_of(self, name: str) -> Problem | None:
-        """Return how a container's own `healthcheck` fails, even if another check replaces it."""
+        """Run a container's Docker `healthcheck`, and return the problem if it fails.
+
+        This runs even if straybit normally uses another check for that container.
+        """
         if reason := self._try(name, self._healthcheck_of(name)):
             return Problem(ProblemKind.UNHEALTHY, f"{name} is unhealthy: {reason}", name)
         return None
 
     def describe_failure(self, name: str) -> str:
-        """Return a sentence on how a container's check fails, or an empty string."""
+        """Run a container's health check, and return a sentence on its failure, or ""."""
         return str(self.failure_of(name) or "")
 
     def _try(self, name: str, command: UserCommand | None) -> str:

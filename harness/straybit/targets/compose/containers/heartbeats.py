@@ -37,7 +37,7 @@ class HealthcheckRunner:
     patience_s: float
 
     def await_pass(self) -> str:
-        """Repeat the check until it passes. Return its last failure if it does not in time."""
+        """Repeat a container's health check until it passes; on a timeout, return its failure."""
         reason = ""
 
         def has_ended() -> bool:
@@ -49,7 +49,10 @@ class HealthcheckRunner:
         return reason
 
     def needs_heartbeat(self) -> bool:
-        """Return whether a check that has just passed always fails next, and passes again later."""
+        """Return whether a health check passes only once for each heartbeat of its service.
+
+        Such a check always fails right after it has passed, and passes again later.
+        """
         for _ in range(CONFIRMATIONS):
             has_failed = any(self.run() for _ in range(REPEATS))
             if not has_failed or self.await_pass():
@@ -58,14 +61,21 @@ class HealthcheckRunner:
 
 
 class Heartbeats:
-    """A record of which services' checks need a heartbeat, learned at each first pass."""
+    """Remembers which services have a health check that passes only once for each heartbeat.
+
+    That is tested when a service's check first passes.
+    """
 
     def __init__(self) -> None:
         self._has_run: set[str] = set()
         self._is_needed: dict[str, bool] = {}
 
     def check(self, service: str, runner: HealthcheckRunner, *, was_healthy: bool) -> str:
-        """Return why a check fails, or an empty string. `was_healthy` is the engine's verdict."""
+        """Run a service's health check, and return why it fails, or an empty string.
+
+        A check that passes only once for each heartbeat of the service is given time for the next
+        one. `was_healthy` is Docker's own verdict.
+        """
         # The engine's own run may just have used up a heartbeat.
         may_need_one = was_healthy and service not in self._has_run
         self._has_run.add(service)

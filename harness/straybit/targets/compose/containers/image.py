@@ -96,7 +96,7 @@ def dependency_image(engine: Engine) -> str:
 
 
 def build_context() -> bytes:
-    """Return a tar archive from which `docker build` makes the image, for any architecture.
+    """Return the `docker build` context of straybit's proxy image, for any architecture.
 
     The archive is reproducible for a given installation.
     """
@@ -133,7 +133,10 @@ def _proxy_files(first_steps: str) -> dict[str, bytes]:
 
 
 def _download_dependencies(engine: Engine) -> dict[str, bytes]:
-    """Return the wheels for the Python of the base image, which is pulled if it is missing."""
+    """Download the proxy's dependencies as wheels that fit the Python of its base image.
+
+    The base image is pulled if it is missing.
+    """
     architecture = engine_architecture(engine)
     run = ["run", "--rm", "--network=none", f"--platform=linux/{architecture}", BASE_IMAGE]
     python = ask_docker(

@@ -25,7 +25,7 @@ _DELETED = 2
 
 @dataclass(frozen=True)
 class Layer:
-    """The `files` that a container has written, and the paths that it has `added` or `deleted`.
+    """The changes in a container's writable layer: the files written, added and deleted.
 
     `old_folders` are those of its image with a change inside. They may have a new owner, too.
     """
@@ -37,9 +37,9 @@ class Layer:
 
 
 def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> Layer:
-    """Return the changes in a container's own layer. Raises EngineError.
+    """Return the files that a container has changed outside its mounts, as `docker diff` does.
 
-    `skip` has the mount points. An empty folder counts as a file.
+    `skip` has the mount points. An empty folder counts as a file. Raises EngineError.
     """
     changes = engine.ask(lambda api: api.diff(container_id), "its files cannot be listed") or ()
     paths = {change["Path"] for change in changes if change["Kind"] != _DELETED}
@@ -53,7 +53,7 @@ def read_layer(engine: Engine, container_id: str, *, skip: Collection[str]) -> L
 def find_in_layer(
     engine: Engine, container_id: str, pattern: str, *, skip: Collection[str], ignored: str = ""
 ) -> str:
-    """Return a file in a container's layer whose name or bytes match a pattern, or "".
+    """Return a file in a container's writable layer whose name or bytes match a pattern, or "".
 
     `skip` has the mount points. Any folder called `ignored` is skipped, too.
     """

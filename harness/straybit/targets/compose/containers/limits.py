@@ -43,7 +43,10 @@ done
 
 
 class _ForkCounter:
-    """Reads the cgroup of one start of a container. Methods raise EngineError."""
+    """Counts the forks that a container's `pids_limit` has refused, by reading its cgroup.
+
+    It is valid until the container restarts. Methods raise EngineError.
+    """
 
     def __init__(self, engine: Engine, container_id: str, *, limit: int, start: int) -> None:
         self.start = start
@@ -74,7 +77,10 @@ class _ForkCounter:
         return has_grown
 
     def _ask(self) -> list[bytes]:
-        """Request the counters, and return that answer and any earlier ones that came late."""
+        """Read the process counters of a container's cgroup, and return the lines printed.
+
+        They include the replies to earlier readings that came late.
+        """
         run = CommandRun(READ_TIMEOUT_S)
         run.output = self._output
         self._stream.write(b"\n")
@@ -90,9 +96,10 @@ class _ForkCounter:
 
 
 class LimitWatch:
-    """Remembers when each limit was last reached. Thread-safe; times are monotonic.
+    """Remembers when each container last reached a resource limit, such as its `pids_limit`.
 
-    Nothing runs in a container without a `pids_limit`, or before straybit's first command there.
+    It is thread-safe, and its times are monotonic. It runs nothing in a container without a
+    `pids_limit`, or before straybit's first command there.
     """
 
     def __init__(
@@ -109,7 +116,7 @@ class LimitWatch:
         """Returns a sentence for each other limit that is reached right now."""
 
     def reached(self, since: float) -> list[str]:
-        """Return a sentence for each limit that was reached since a time."""
+        """Return a sentence for each container limit, such as `pids_limit`, hit after `since`."""
         for name in list(self._counters):
             self.sample(name)
         for line in self.find_others():
@@ -117,7 +124,7 @@ class LimitWatch:
         return [line for (_, line), at in self._reached_at.copy().items() if at >= since]
 
     def explain_failure(self, name: str, since: float) -> str:
-        """Return the limit that a container reached during a command that failed, or ""."""
+        """Return the resource limit that a container reached during a failed command, or ""."""
         self.sample(name)
         counter = self._counters.get(name)
         if counter is not None and counter.processes is None:
@@ -129,7 +136,10 @@ class LimitWatch:
         return ""
 
     def sample(self, name: str) -> None:
-        """Read a container's counter. Call this before and after each command."""
+        """Check whether a container's `pids_limit` has refused a fork since the last check.
+
+        Call this before and after each command in the container.
+        """
         lock = self._locks[name]
         if not self._pids_limit(name) or not lock.acquire(timeout=READ_TIMEOUT_S):
             return
@@ -154,7 +164,7 @@ class LimitWatch:
         return [Limit("mem_limit", size, used)]
 
     def note(self, name: str, line: str) -> None:
-        """Record that straybit has just met a limit of a container or a store."""
+        """Record that straybit has just run into a resource limit of a container or a store."""
         self._reached_at[name, line] = time.monotonic()
 
     def note_oom_kill(self, name: str, at: float) -> None:
@@ -167,13 +177,16 @@ class LimitWatch:
             self._reached_at[name, line] = at
 
     def note_crash(self, name: str, at: float) -> None:
-        """Record an unexpected exit. Many programs abort if they cannot start a thread."""
+        """Blame a container's crash on its `pids_limit`, if it was close to that limit.
+
+        Many programs abort if they cannot start a thread.
+        """
         counter = self._counters.get(name)
         if counter and counter.processes and counter.start == self._containers.starts(name):
             self._note_if_full(name, counter.processes, at)
 
     def close(self) -> None:
-        """End the shells that read the counters."""
+        """End the shells that read the process counters of the containers' cgroups."""
         self._is_closed = True
         for name in list(self._locks):
             with self._locks[name]:

@@ -13,7 +13,7 @@ MAX_NAMED_SETTINGS = 4
 
 @dataclass(frozen=True, kw_only=True)
 class PatchedFiles:
-    """The compose files after straybit's own fix of some `services`.
+    """The user's compose files with straybit's suggested fix for some `services` applied.
 
     `paths` pairs each changed file with its new version.
     """
@@ -24,7 +24,10 @@ class PatchedFiles:
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateChoice:
-    """The user's choice of another update than the next `up`: new `images`, or a `revision`."""
+    """The update that the user wants to rehearse: new `images`, or one from a git `revision`.
+
+    If nothing is chosen, the update is what the next `docker compose up` would do.
+    """
 
     images: Mapping[str, str] = field(default_factory=dict)
     revision: str = ""
@@ -33,7 +36,10 @@ class UpdateChoice:
 
     @classmethod
     def parse(cls, images: str, revision: str) -> UpdateChoice:
-        """Read `images` such as `web=shop:2,db=postgres:18`. Raises TargetError."""
+        """Parse the options that choose an update, with `images` like `web=shop:2,db=postgres:18`.
+
+        Raises TargetError.
+        """
         by_service = {}
         for entry in images.replace(",", " ").split():
             service, _, image = entry.partition("=")
@@ -47,7 +53,7 @@ class UpdateChoice:
 
 @dataclass(frozen=True, kw_only=True)
 class MountChange:
-    """A change of what a service has mounted at a `point`.
+    """A change in what a service has mounted at the path `point`, as an update makes it.
 
     `old` and `new` are phrases such as `the volume shop_data`, and empty for no mount.
     """
@@ -59,9 +65,10 @@ class MountChange:
 
 @dataclass(frozen=True, kw_only=True)
 class ServiceChange:
-    """A service that gets a new container. It has no `old_image` if it has had none so far.
+    """A service that an update gives a new container, and what changes for it.
 
-    `settings` are phrases such as "another `command`", and never have a value.
+    It has no `old_image` if it has had no container so far. `settings` are phrases such as "another
+    `command`", which never quote a value.
     """
 
     service: str
@@ -87,9 +94,10 @@ class ServiceChange:
 
 @dataclass(frozen=True, kw_only=True)
 class NextUp:
-    """The `changes` of the next `up`. With any `gaps`, a copy cannot make them.
+    """What the next `docker compose up` would change in an application.
 
-    `unstarted` has the services without a container, if nothing else would change.
+    If there are any `gaps`, a copy cannot rehearse these `changes`. `unstarted` has the services
+    without a container, if nothing else would change.
     """
 
     changes: Sequence[ServiceChange] = ()
@@ -97,12 +105,12 @@ class NextUp:
     unstarted: Sequence[str] = ()
 
     def without(self, services: Collection[str]) -> NextUp:
-        """Return what is left to do once these services have new containers."""
+        """Return what remains of an update once the given services have their new containers."""
         changes = [change for change in self.changes if change.service not in services]
         return NextUp(changes=changes, gaps=self.gaps if changes else (), unstarted=self.unstarted)
 
     def describe(self) -> str:
-        """Return a sentence on what the next `up` would change, or that it changes nothing."""
+        """Return a sentence on what the next `docker compose up` would change, if anything."""
         if self.changes:
             return f"The next `up` {'; and it '.join(map(str, self.changes))}."
         sentence = "There is nothing to update: the next `up` would replace no container."

@@ -11,21 +11,24 @@ _readers: list[None] = []
 
 
 class AccessGuard(Protocol):
-    """Keeps the user's code from the original."""
+    """Keeps the user's tests from reaching the original application while a copy is tested."""
 
     def active(self) -> AbstractContextManager[None]:
-        """Guard all threads against reaching the original during the block.
+        """Keep all threads from reaching the original application during the `with` block.
 
         Blocks may overlap. Raises EngineError.
         """
 
     def describe_ways(self) -> str:
-        """Return advice if a program of the latest block was kept from some ports."""
+        """Return advice on reaching the copy, if a child process was denied the original's ports.
+
+        Only the latest `with` block of `active` counts.
+        """
 
 
 @contextmanager
 def reading_original() -> Iterator[None]:
-    """Let straybit's drivers connect to the addresses of the original's containers."""
+    """Allow connections to the original's containers during the block, for straybit's drivers."""
     _readers.append(None)
     try:
         yield
@@ -34,5 +37,5 @@ def reading_original() -> Iterator[None]:
 
 
 def is_reading_original() -> bool:
-    """Return whether any thread is in a block of `reading_original`."""
+    """Return whether straybit's drivers may connect to the original's containers right now."""
     return bool(_readers)

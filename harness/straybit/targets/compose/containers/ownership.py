@@ -34,7 +34,7 @@ _STOP_UNDO = "application"
 
 @dataclass(frozen=True, kw_only=True)
 class CreatedVolumes:
-    """What straybit has created for an application, and removes at the end."""
+    """The volumes that straybit has created by starting an application, and removes at the end."""
 
     are_temporary: bool = False
     """Whether all of the application's containers and data are new, and none of them stays."""
@@ -43,7 +43,10 @@ class CreatedVolumes:
 
 
 def lock(application: ContainerGroup, say: Callable[[str], None]) -> Guardian:
-    """Lock the application, and return a guardian that holds the lock until it has cleaned up."""
+    """Lock an application against other runs of straybit, and return the cleanup process.
+
+    That process holds the lock until it has undone this run's changes.
+    """
     engine_digest = crc32(application.engine.host.encode())
     name = f"straybit-{os.getuid()}-{application.project}-{engine_digest:08x}.lock"
     with Path(gettempdir(), name).open("a") as file:
@@ -87,9 +90,9 @@ def start(
     new_services = frozenset(application.model["services"]) - old_services
 
     def plan_cleanup() -> None:
-        """Update the plan of the cleanup with the anonymous volumes so far.
+        """Add the application's present anonymous volumes to those that the cleanup removes.
 
-        A new container may leave one behind.
+        A container that is replaced may leave one behind.
         """
         nonlocal volumes
         volumes = msgspec.structs.replace(volumes, names=volumes.find(engine))
@@ -122,7 +125,10 @@ def _bring_up(application: Application, guardian: Guardian) -> None:
 def _cleanup_of(
     application: Application, volumes: NewVolumes, *, only: Collection[str] | None
 ) -> list[Action]:
-    """Return the actions that stop all services, and remove them, or `only` some."""
+    """Return the cleanup actions that stop an application, and remove its new volumes.
+
+    They remove all its containers, or just those of the services in `only`.
+    """
     if only is None:
         return [Teardown(application.compose("down", *STOP_TIMEOUT), volumes)]
     stop = application.compose("stop", *STOP_TIMEOUT)
@@ -132,7 +138,7 @@ def _cleanup_of(
 
 
 def skip_shutdown(application: Application, guardian: Guardian, created: CreatedVolumes) -> None:
-    """Let the cleanup kill an application whose data is all removed anyway."""
+    """Make the final cleanup kill the containers at once, if their data is removed anyway."""
     if created.removal is not None:
         down = application.compose("down", "--timeout", "0")
         guardian.set_undo(_STOP_UNDO, [Teardown(down, created.removal)])

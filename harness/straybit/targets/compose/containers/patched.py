@@ -10,9 +10,9 @@ from straybit.targets.compose.containers.next_up import PatchedFiles
 
 
 class PatchedApplication(Application):
-    """The `original` with the files of a `patch`. It is only for reading their model.
+    """An application as compose would read it with straybit's suggested fix in its files.
 
-    Raises EngineError and TargetError.
+    It is only for reading that configuration. Raises EngineError and TargetError.
     """
 
     def __init__(self, original: Application, patch: PatchedFiles) -> None:

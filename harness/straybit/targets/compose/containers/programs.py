@@ -25,7 +25,10 @@ _ENTRY_POINT = r"^\S*sh \S*entrypoint\.sh"
 
 
 def command_lines(engine: Engine, container: ContainerDetails) -> list[str]:
-    """Return the command line of each process, or else those that the container was given."""
+    """Return the command line of each process in a container.
+
+    If the processes cannot be listed, return the command with which the container was created.
+    """
     try:
         table = engine.ask(lambda api: api.top(container.id), "its processes cannot be listed")
     except BackendError:  # it has just exited, or the engine's host has no `ps`
@@ -34,7 +37,10 @@ def command_lines(engine: Engine, container: ContainerDetails) -> list[str]:
 
 
 def guess_store(container: ContainerDetails, lines: Sequence[str] = ()) -> KnownStore | None:
-    """Return the store that a container will probably run. `lines` are its processes, if any."""
+    """Return the known store that a container probably runs, by its image and its command.
+
+    `lines` are the command lines of its processes, if it has any.
+    """
     config = container.config
     repository = config.image.partition("@")[0].rpartition("/")[2].partition(":")[0]
     words = " ".join(config.command).split()
@@ -47,10 +53,11 @@ def guess_store(container: ContainerDetails, lines: Sequence[str] = ()) -> Known
 
 
 def await_first_start(application: ContainerGroup, say: Callable[[str], None]) -> None:
-    """Wait for the final server of each known store. Later steps name one that never comes.
+    """Wait until each known store has finished the set-up that its image does at first start.
 
-    A temporary server may pass a `healthcheck`, and has other logins.
-    And attaching closes connections, which a job that forms a cluster may not survive.
+    The temporary server of a set-up may pass a `healthcheck`, and has other logins. Also, attaching
+    closes connections, which a job that forms a cluster may not survive. A store that never
+    finishes is reported later.
     """
     probe = _FirstStart(application).find_unready
     if unready := await_no_problems(probe, LIVE, SILENT_WAIT_S, every_s=POLL_S):

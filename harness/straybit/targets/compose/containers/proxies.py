@@ -14,17 +14,20 @@ class ApplicationProxies(Protocol):
 
     @property
     def server(self) -> ProxyServer:
-        """The API of all links."""
+        """The control API of the proxies on all of the application's links."""
 
     @property
     def aims_at_paths(self) -> bool:
-        """Whether a flip can be aimed at the place of a value. Otherwise it needs its bytes."""
+        """Whether the proxy can aim a flip at a message's field by its path, not only by bytes."""
 
     def callers(self) -> Sequence[str]:
         """Return the services that call others, each after those that it calls."""
 
     def unproxied_links(self) -> list[ComposeLink]:
-        """Return the links that were used and have no proxy. External callees are addresses."""
+        """Return the links that carried traffic without a proxy.
+
+        A callee outside the application is given as its address.
+        """
 
     def check_outside(self) -> None:
         """Raise EngineError if a service has called an external server that may not be damaged."""
@@ -39,4 +42,7 @@ class ApplicationProxies(Protocol):
         """Return the services that still have a connection which bypasses the proxies."""
 
     def gaps(self) -> Collection[str]:
-        """Return the services whose traffic may have bypassed the proxies since `close_gaps`."""
+        """Return the services whose traffic may have bypassed the proxies, as after a restart.
+
+        Only the time since the last `close_gaps` counts.
+        """

@@ -23,9 +23,9 @@ EVENT_POLL_S = 0.01
 
 
 class ReplacementWatch:
-    """A tracker of which container has last run under each name.
+    """Tracks which container runs each node, as tests replace containers with new ones.
 
-    `names` returns those under test.
+    `names` returns the names of the nodes under test.
     """
 
     def __init__(
@@ -45,21 +45,21 @@ class ReplacementWatch:
         self._extra_ids: set[str] = set()
 
     def started_id(self, name: str) -> str:
-        """Return the id of the last container that has run under a name."""
+        """Return the id of the last container that has run as the given node."""
         return self._started_ids[name]
 
     def is_pending(self, name: str) -> bool:
-        """Return whether a name has moved to a container that has not started yet."""
+        """Return whether a node's container was replaced by one that has not started yet."""
         return self._started_ids[name] != self._containers.id_of(name)
 
     def replaced_since(self, moment: float) -> list[str]:
-        """Return the names whose current container first started after a monotonic time."""
+        """Return the nodes whose container was replaced after the monotonic time `moment`."""
         with suppress(EngineError):  # `exits` reports an engine that is gone
             self.catch_up()
         return [name for name in self._names() if self._replaced_at.get(name, moment) > moment]
 
     def catch_up(self) -> None:
-        """Wait until the containers that have replaced others by now are known."""
+        """Wait until Docker's events have reported each container that has replaced another."""
         for summary in self._application.members():
             name = self._succession.name_for(summary.labels)
             is_new = name in self._names() and summary.id != self._started_ids[name]
@@ -75,7 +75,7 @@ class ReplacementWatch:
         LIVE.wait_until(is_done, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
 
     def note_candidate(self, kind: str, name: str, id: str, t: float) -> None:
-        """Handle an event of a new container that would take the place of `name`."""
+        """Handle a Docker event of a new container that would replace that of the node `name`."""
         waiting = self._succession.waiting
         if kind == "create":
             waiting[name] = id
@@ -85,17 +85,17 @@ class ReplacementWatch:
             self._refuse_rival(name, id, t)
 
     def note_first_start(self, name: str) -> None:
-        """Record that the new container of a name has started."""
+        """Record that the container which replaces a node's old one has started."""
         self._replaced_at[name] = time.monotonic()
         self._started_ids[name] = self._containers.id_of(name)
 
     def note_switch(self, name: str, id: str) -> None:
-        """Record that straybit itself has moved a name to another container."""
+        """Record that straybit itself, and not a test, has given a node another container."""
         self._extra_ids.add(self._started_ids.get(name, id))
         self._started_ids[name] = id
 
     def _refuse_rival(self, name: str, id: str, t: float) -> None:
-        """Handle a container that has started in the place of one that still exists."""
+        """Give up on a node whose new container has started while its old one still exists."""
         self._succession.waiting.pop(name, None)
         self._extra_ids.add(id)
         if t > self._found_at:  # the engine also sends the events of the second before

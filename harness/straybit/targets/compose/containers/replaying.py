@@ -26,11 +26,10 @@ _RESULT = msgspec.json.Decoder(Result)
 
 
 class VisitorReplayer:
-    """A `Replayer` that runs in the visitor's container.
+    """Replays a user's recorded HTTP requests from a process in the visitor's container.
 
-    Its methods may also raise EngineError. Thread-safe.
-
-    `start` runs the `PROGRAM`: for the first call, and again if it has exited.
+    It has the methods of `Replayer`, which may also raise EngineError. It is thread-safe. `start`
+    launches the process: for the first call, and again if it has exited.
     """
 
     def __init__(self, start: Callable[[], ExecStream], setup: Setup) -> None:
@@ -43,27 +42,30 @@ class VisitorReplayer:
         self._is_closed = False
 
     def log_in(self) -> None:
-        """Begin a new session with the visit's `login` requests."""
+        """Log in to the application again, by replaying the recorded `login` requests."""
         self._call("log_in")
 
     def write(self, id: str) -> dict[str, str]:
-        """Store an id with the visit's `write` requests, and return the values for its read."""
+        """Store a unique id in the application, by replaying the recorded `write` requests.
+
+        Return the values that are needed to read it back.
+        """
         return self._call("write", id).written
 
     def write_logged_out(self, id: str) -> dict[str, str]:
-        """Try to store an id without a session."""
+        """Replay the recorded `write` requests without being logged in, to try to store an id."""
         return self._call("write_logged_out", id).written
 
     def read(self, id: str, written: Mapping[str, str]) -> str:
-        """Send the visit's `read` requests for an id, and return the last reply."""
+        """Read a stored id back by replaying recorded `read` requests; return the last reply."""
         return self._call("read", id, written).text
 
     def open_pages(self) -> None:
-        """Send the requests of the visit's `pages`."""
+        """Request the web pages that are listed under `pages` in a recorded browser visit."""
         self._call("open_pages")
 
     def close(self) -> None:
-        """End the process. The calls that wait for it fail."""
+        """End the process that replays recorded requests. Calls that still wait for it fail."""
         with self._lock:
             self._is_closed = True
             if self._stream is not None:

@@ -21,7 +21,7 @@ MAX_QUICK_RESTARTS = 2
 
 
 class Restarts:
-    """Restarts of containers, together with those that share their namespaces.
+    """Restarts containers, together with those that share their namespaces.
 
     `say` announces restarts that the user has not asked for. Methods raise BackendError.
     """
@@ -34,9 +34,9 @@ class Restarts:
         self._say = say
 
     def restart(self, names: Collection[str]) -> None:
-        """Stop containers, start them again, and wait until they are healthy and have proxies.
+        """Restart containers, and wait until they are healthy and behind straybit's proxies again.
 
-        Raises FlipIdError first if stopping any of them would destroy something.
+        Raises FlipIdError first if stopping any of them would destroy something, such as a tmpfs.
         """
         self.stop_and_start(names)
         self.close_gaps()
@@ -47,7 +47,7 @@ class Restarts:
         self.close_gaps()
 
     def close_gaps(self) -> bool:
-        """Make sure that no connection bypasses the proxies. Return whether any had to end."""
+        """Close all connections that bypass straybit's proxies; return whether there were any."""
         if not self._proxies.close_gaps():
             return False
         reason = "the kernel cannot close its connections"
@@ -55,7 +55,7 @@ class Restarts:
         return True
 
     def await_calm(self) -> None:
-        """Wait until the engine no longer delays the restarts of containers that exited often."""
+        """Wait until Docker has reset its restart backoff for containers that exited often."""
         containers = self._containers
         for name in containers.names:
             has_policy = containers.details[name].host_config.restart_policy.is_set
@@ -86,7 +86,7 @@ class Restarts:
     def stop_and_start(self, names: Collection[str], *, within_s: float = READY_S) -> None:
         """Stop containers, start them again, and wait until they are healthy.
 
-        Unlike `restart`, this leaves the proxies to the caller.
+        Unlike `restart`, this does not close connections that bypass straybit's proxies.
         """
         containers = self._containers
         names = containers.with_guests(names)

@@ -38,9 +38,10 @@ _GATE = "the gate"
 
 
 class NodeRoutes:
-    """Routes to the containers of an application. `image` returns one with Python. Thread-safe.
+    """Finds or opens a way from this process to any port of an application's containers.
 
-    `gate` is the id of a container in their networks, if the engine's host has no address there.
+    `image` returns an image with Python, for tunnels. `gate` is the id of a container in their
+    networks, if Docker's host has no address there. Thread-safe.
     """
 
     def __init__(
@@ -70,7 +71,7 @@ class NodeRoutes:
         return self.to_container(details, port, name=name)
 
     def to_container(self, details: ContainerDetails, port: int, *, name: str = "it") -> Address:
-        """Return an address that leads to a port of any running container.
+        """Return a host and port at which this process can reach a port of a running container.
 
         Raises ConnectionError.
         """
@@ -99,7 +100,7 @@ class NodeRoutes:
         return self.current(name, port, from_inside=from_inside)
 
     def has_had_client(self, name: str) -> bool:
-        """Return whether anybody has connected to a `lasting` address of a container."""
+        """Return whether any client has used a container's address that survives restarts."""
         return name in self._with_clients
 
     def hosts_of(self, name: str) -> set[str]:
@@ -114,7 +115,7 @@ class NodeRoutes:
         return hosts | {details.name, details.config.hostname, *details.addresses}
 
     def tunnel_into(self, name: str) -> PortTunnel:
-        """Return a tunnel whose far end is in a container's network. Raises EngineError."""
+        """Return a TCP tunnel from this process into a container's network. Raises EngineError."""
         details = self._containers.inspect(name)
         return self._tunnel(name, details.id, details.state.started_at)
 
@@ -154,7 +155,7 @@ class NodeRoutes:
         raise ConnectionError(f"{name} has no IPv4 address")
 
     def _tunnel(self, name: str, container_id: str, started_at: str) -> PortTunnel:
-        """Return the tunnel into a container's network, or without a name to the engine's host.
+        """Return the TCP tunnel into a container's network; to Docker's host if `name` is empty.
 
         Each start of a container has a new network, and so gets a new tunnel.
         """

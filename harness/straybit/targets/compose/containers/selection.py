@@ -24,9 +24,9 @@ _RANDOM_NAME = re.compile(r"[a-z]+_[a-z]+\d?")
 
 
 class Selection(ContainerGroup):
-    """The containers with one of `names`, and those with one of `labels` (`KEY` or `KEY=VALUE`).
+    """An application without a compose file: containers that the user selects by name or label.
 
-    Containers with such a label may also start later.
+    Each of `labels` is `KEY` or `KEY=VALUE`. Containers with such a label may also start later.
     """
 
     def __init__(self, engine: Engine, names: Sequence[str], labels: Sequence[str]) -> None:

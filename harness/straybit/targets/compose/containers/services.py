@@ -50,10 +50,11 @@ START_TIMEOUT_S = 60.0
 
 
 class ComposeServices(ComposeContainers):
-    """An application that is behind proxies, with its description. Methods raise BackendError.
+    """The running services of an application with straybit's proxies attached, and its description.
 
-    This is the `ApplicationServices` of an experiment. For the arguments, see the base class.
-    If it `covers_replicas`, `state` and `reset` run in every container of a service.
+    It runs the user's commands in them, and reads their logs. For the arguments, see the base
+    class. With `covers_replicas`, the `state` and `reset` commands run in every container of a
+    service. Methods raise BackendError.
     """
 
     def __init__(
@@ -106,7 +107,7 @@ class ComposeServices(ComposeContainers):
         )
 
     def close(self) -> None:
-        """End the shells and the routes, and stop watching the containers."""
+        """Close straybit's shells in the containers and its tunnels to them; stop watching them."""
         self.routes.close()
         self.shells.close()
         if self.visitor is not None:
@@ -124,12 +125,15 @@ class ComposeServices(ComposeContainers):
         return self.routes.lasting(service, port)
 
     def list_processes(self) -> None:
-        """Update `processes`. A node that is still starting may not show its server."""
+        """Read the command lines of each container's processes into `processes`.
+
+        A node that is still starting may not show its server yet.
+        """
         engine = self.application.engine
         self.processes = {name: command_lines(engine, self.details[name]) for name in self.names}
 
     def runs(self, service: str, program: str) -> bool:
-        """Return whether a command line in a service has a program, which may be a pattern."""
+        """Return whether any process of a service runs a program whose name matches a pattern."""
         names = (name for name in self.processes if service_of(name) == service)
         lines = (line for name in names for line in self.processes[name])
         return any(re.search(rf"\b(?:{program})\b", line) for line in lines)
@@ -140,12 +144,12 @@ class ComposeServices(ComposeContainers):
 
     @property
     def start_timeout_s(self) -> float:
-        """How long the nodes may take to work after a start without any fault."""
+        """The seconds that the nodes may take to become ready after a normal start."""
         stores = filter(None, map(self.known_store, self.names))
         return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
     def inspect_any(self, name: str) -> ContainerDetails:
-        """Return the details of a container, even if an update has only just added its service."""
+        """Inspect a container by its name, even one that an update has only just added."""
         if name in self.names:
             return self.inspect(name)
         summary = self.application.by_name().get(name)
@@ -158,7 +162,7 @@ class ComposeServices(ComposeContainers):
         return self.login_source_in(self.details[name])
 
     def login_source_in(self, details: ContainerDetails) -> LoginSource:
-        """Return the variables, the command and the files of any container, by its details."""
+        """Return where a store's login may be: a container's environment, command and files."""
 
         @cache
         def read_text(path: str) -> str:
@@ -171,9 +175,9 @@ class ComposeServices(ComposeContainers):
         return LoginSource(details.config.environment, details.config.command, read_text)
 
     def revive(self, restart: Collection[str] = (), *, within_s: float = math.inf) -> None:
-        """Resume or start the containers that do not run, and restart the services in `restart`.
+        """Unpause or start the containers that do not run, and restart the services in `restart`.
 
-        `within_s` can shorten the wait for the health checks of those that it starts.
+        `within_s` can shorten the wait for the health checks of the containers that it starts.
         """
         for name in self.names:
             if self.is_down_on_purpose(name) and self.ended(name) is None:
@@ -189,7 +193,10 @@ class ComposeServices(ComposeContainers):
         self.restarts.restart_services(restart, "the test keeps failing")
 
     def restart_fragile(self, service: str) -> None:
-        """Restart a service that has lost its store, if that is allowed, and again at the end."""
+        """Restart a service that has not reconnected to its store, if a restart is allowed.
+
+        It is also noted for another restart at the end of the run.
+        """
         self.fragile.add(service)
         self.restarts.restart_services([service], "it has not recovered from a closed connection")
 
@@ -202,7 +209,7 @@ class ComposeServices(ComposeContainers):
     # -- complaints --------------------------------------------------------------------------------
 
     def complaint_for(self, exit: Exit) -> Complaint:
-        """Return an exit as a complaint. Raises EngineError if the machine caused it."""
+        """Turn a container's exit into a complaint. Raises EngineError if the host caused it."""
         if exit.host:
             raise EngineError(f"{exit.service}: {exit.host}. Try again.")
         line = self.last_line(exit)
@@ -227,7 +234,10 @@ class ComposeServices(ComposeContainers):
             raise EngineError(describe_missing_logs(user, missing))
 
     def complaints(self) -> Iterator[Complaint]:
-        """Yield the errors logged since the last call, using each service's `notices` pattern."""
+        """Yield the errors that the services have logged since the last call.
+
+        The description's `notices` may give a service its own pattern for such lines.
+        """
         for service, at, line in self.unread_logs.take(self.names):
             detector = SERVICE_LOGS.with_pattern(self.description.notices.get(service) or None)
             if complaint := detector.detect(line, service, at=at):
@@ -236,19 +246,19 @@ class ComposeServices(ComposeContainers):
     # -- data --------------------------------------------------------------------------------------
 
     def reset(self) -> None:
-        """Run the commands that prepare a run of the test."""
+        """Run the user's `reset` commands, which prepare the services for each run of a test."""
         for name, command in self.by_container(self.description.reset).items():
             self.shell(name, command, key="reset")
 
     def print_state(self) -> dict[str, str]:
-        """Return the output of each `state` command, by container."""
+        """Run the user's `state` commands, and return the data that they print, by container."""
         return {name: self._print_state(name) for name in self.by_container(self.description.state)}
 
     def _print_state(self, name: str) -> str:
         return without_workload(self.shell(name, self.description.state[service_of(name)]))
 
     def by_container(self, commands: Mapping[str, str]) -> dict[str, str]:
-        """Return the command of each container, given those of the services.
+        """Turn a mapping of services to the user's commands into one of containers to commands.
 
         A service's first container has the name of the service.
         """
@@ -260,9 +270,9 @@ class ComposeServices(ComposeContainers):
         return {name: command for name, command in by_container.items() if name not in retired}
 
     def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
-        """Set `baseline_states` from the output after two runs without a fault.
+        """Learn what the user's `state` commands normally print, from two runs without a fault.
 
-        Raises TargetError if the two outputs are inconsistent.
+        The result is in `baseline_states`. Raises TargetError if the two outputs are inconsistent.
         """
         is_reset = bool(self.description.reset)
         self.baseline_states = {
@@ -270,20 +280,26 @@ class ComposeServices(ComposeContainers):
         }
 
     def read_state(self, name: str) -> Counter[str]:
-        """Run `state` in a container, and count its lines in the same way as the baseline."""
+        """Run the user's `state` command in a container, and count how often each line occurs.
+
+        The lines are counted in the same way as in the baseline runs.
+        """
         return self.baseline_states[name].count(self._print_state(name))
 
     def shell(self, name: str, command: str, *, key: str = "state") -> str:
-        """Run the command of a key of x-straybit in a container, and return its output."""
+        """Run one of the description's commands in a container, and return its output.
+
+        `key` names the command in the description, such as `state`.
+        """
         timeout_s = RESET_TIMEOUT_S if key == "reset" else COMMAND_TIMEOUT_S
         return self.run(name, UserCommand(key, command, timeout_s))
 
     def is_visitor(self, name: str) -> bool:
-        """Return whether a name in the description stands for the visitor."""
+        """Return whether a name under which the description lists a command means the visitor."""
         return names_visitor(name) and self.visitor is not None
 
     def in_services(self, commands: Mapping[str, str]) -> dict[str, str]:
-        """Return the commands that are not for the visitor."""
+        """Return those of the user's commands that run in services, and not in the visitor."""
         return {name: text for name, text in commands.items() if not self.is_visitor(name)}
 
     def run(self, name: str, command: UserCommand) -> str:

@@ -51,9 +51,9 @@ exit $status
 
 @dataclass(frozen=True)
 class UserCommand:
-    """A command from a compose file. `text` is a script for `sh`, or the words of a program.
+    """One of the user's commands for a container: a script for `sh`, or a list of arguments.
 
-    It may contain passwords, so messages name only its `key`, such as `healthy`.
+    It may contain passwords, so messages name only its `key` in the description, such as `healthy`.
     """
 
     key: str
@@ -67,7 +67,7 @@ class UserCommand:
 
     @property
     def words(self) -> Sequence[str]:
-        """The program and its arguments, in a container that has a shell."""
+        """The argument list that runs a user's command in a container that has a shell."""
         if not isinstance(self.text, str):
             return self.text
         exports = (
@@ -81,9 +81,10 @@ class UserCommand:
 
 @dataclass
 class _Pool:
-    """The shells of one key and container that are not running a command.
+    """The reusable shells in one container for one kind of user command, such as `healthy`.
 
-    Keys share no shells, so that a `healthy` that hangs does not end the jobs of a `reset`.
+    Kinds share no shells, so that a `healthy` that hangs does not end the background jobs of a
+    `reset`.
     """
 
     free: list[ContainerShell] = field(default_factory=list)
@@ -92,7 +93,10 @@ class _Pool:
 
 
 class ContainerShells:
-    """Runs commands in long-lived shells. Thread-safe; no command waits for a running one."""
+    """Runs the user's commands in containers, in shells that stay open between commands.
+
+    It is thread-safe, and no command waits for a running one.
+    """
 
     def __init__(
         self, engine: Engine, containers: Containers, limits: LimitWatch | None = None
@@ -128,7 +132,10 @@ class ContainerShells:
         return self._has_shell.get(self._containers.id_of(name), True)
 
     def _close_free_shells(self, name: str) -> None:
-        """Close the idle shells in a container, which would keep it full for all later tests."""
+        """Close straybit's idle shells in a container, so that they do not fill its `pids_limit`.
+
+        They would otherwise do so for all later tests.
+        """
         with self._lock:
             for (container, _), pool in self._pools.copy().items():
                 while container == name and pool.free:
@@ -151,7 +158,7 @@ class ContainerShells:
         return run.text()
 
     def close(self) -> None:
-        """End all shells, with their commands and background jobs."""
+        """End straybit's shells in all containers, with their commands and background jobs."""
         with self._lock:
             self._is_closed = True
             for pool in self._pools.values():
@@ -161,7 +168,7 @@ class ContainerShells:
         self._reaper.wait()
 
     def _container_check(self, name: str) -> Callable[[], None]:
-        """Return a function that raises EngineError if a command in `name` cannot finish."""
+        """Return a function that raises EngineError once a container cannot finish a command."""
         inspected_at = time.monotonic()
 
         def check() -> None:
@@ -261,7 +268,7 @@ class ContainerShells:
 
 
 def _quote_output(run: CommandRun, command: UserCommand) -> str:
-    """Return the end of the output as one line, without secrets."""
+    """Return the end of a command's output as one line, with secrets masked."""
     output = run.output[-MAX_MASKED_BYTES:].decode(errors="backslashreplace")
     # bash repeats a line that has a syntax error.
     for line in command.words[-1].splitlines():
@@ -272,7 +279,10 @@ def _quote_output(run: CommandRun, command: UserCommand) -> str:
 
 
 def split_plain_command(command: str, container: str) -> list[str]:
-    """Return the words of a command. Raises EngineError if it needs a shell."""
+    """Split a command into arguments for a container without a shell.
+
+    Raises EngineError if the command needs a shell.
+    """
     try:
         words = shlex.split(command)
     except ValueError as error:

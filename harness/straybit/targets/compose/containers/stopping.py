@@ -19,7 +19,8 @@ from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 class StopEffects:
     """What stopping a container would destroy or affect.
 
-    `guests` are the application's containers in its namespaces; `outsiders` are all others there.
+    `guests` are the application's containers that share its namespaces, and `outsiders` are any
+    other containers that do.
     """
 
     is_removed: bool = False
@@ -39,16 +40,16 @@ class StopRefusal:
 
 @dataclass(frozen=True)
 class StopRules:
-    """The rules for which containers may be stopped, by the `effects` of stopping each.
+    """Decides which containers straybit may stop without destroying anything of the user's.
 
-    `may_restart` is as in `Description`.
+    `effects` says what stopping each would do. `may_restart` is as in `Description`.
     """
 
     effects: Mapping[str, StopEffects]
     may_restart: Collection[str] = ()
 
     def with_guests(self, names: Iterable[str]) -> list[str]:
-        """Return these containers and their guests, each guest after its owner."""
+        """Return the given containers, each followed by those that share its namespaces."""
         ordered: list[str] = []
         for name in names:
             group = [name, *self.with_guests(self.effects[name].guests)]
@@ -97,7 +98,10 @@ def find_stop_effects(
     members: Mapping[str, ContainerDetails],
     ports: Mapping[str, PortKeeper],
 ) -> dict[str, StopEffects]:
-    """Return the effects of stopping each member. Raises EngineError."""
+    """Return for each of an application's containers what stopping it would destroy or affect.
+
+    Raises EngineError.
+    """
     others = _other_containers(application, {details.id for details in members.values()})
     running = {name: details for name, details in members.items() if details.state.running}
     effects = {}
@@ -119,7 +123,7 @@ def _guests_among(containers: Mapping[str, ContainerDetails], owner: ContainerDe
 def _other_containers(
     application: ContainerGroup, ids: Collection[str]
 ) -> dict[str, ContainerDetails]:
-    """Return the started containers that have none of these ids, apart from straybit's own."""
+    """Return Docker's started containers that are neither straybit's own nor among `ids`."""
     others = {}
     for summary in application.engine.containers():
         if summary.id in ids or RUN in summary.labels or summary.state not in STARTED:

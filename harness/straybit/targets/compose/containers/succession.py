@@ -25,7 +25,10 @@ class _Place(NamedTuple):
 
 
 class Succession:
-    """The containers that wait to replace others. `labels` has those of each name's container."""
+    """Tracks the new containers that compose has created to replace those of nodes.
+
+    `labels` has the Docker labels of each node's present container.
+    """
 
     def __init__(self, labels: Mapping[str, Mapping[str, str]]) -> None:
         self._names = {place: name for name in labels if (place := _place_of(labels[name]))}
@@ -35,12 +38,15 @@ class Succession:
         """The names whose current container no longer exists."""
 
     def name_for(self, labels: Mapping[str, str]) -> str:
-        """Return the name whose place a container would take, or an empty string."""
+        """Return the node whose container a new one with these labels would replace, or ""."""
         place = _place_of(labels)
         return "" if place is None else self._names.get(place, "")
 
     def take_successor(self, name: str) -> str:
-        """Return the id of the container that replaces a removed one, only once; or ""."""
+        """Return the id of the container that replaces a node's removed one, or an empty string.
+
+        Each replacement is returned only once.
+        """
         if name not in self.removed or name not in self.waiting:
             return ""
         self.removed.remove(name)

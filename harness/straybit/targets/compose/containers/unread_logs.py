@@ -20,13 +20,13 @@ class UnreadLogs:
         self._unread: dict[str, list[tuple[float, str]]] = {}
 
     def skip_to_end(self, names: Iterable[str]) -> None:
-        """Ignore all lines so far, and follow these containers from now on."""
+        """Skip all log lines so far, and read the logs of the given containers from now on."""
         with self._lock:
             self._read_until = {name: self._time_of_last_line(name) for name in names}
             self._unread.clear()
 
     def take(self, names: Iterable[str]) -> Iterator[tuple[str, float, str]]:
-        """Yield the service, the Unix time and the text of each line since the last call."""
+        """Yield the service, the Unix time and the text of each log line since the last call."""
         for name in names:
             with self._lock:
                 self._read_new_lines(name)

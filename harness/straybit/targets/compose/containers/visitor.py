@@ -54,7 +54,10 @@ class Visitor(Containers):
         self._replayers: list[VisitorReplayer] = []
 
     def replay(self, setup: Setup) -> VisitorReplayer:
-        """Return the replayer of a visit, which ends with the visitor."""
+        """Return an object that replays recorded HTTP requests from the visitor's container.
+
+        It is closed together with the visitor.
+        """
         self._replayers.append(VisitorReplayer(self._start_replayer, setup))
         return self._replayers[-1]
 
@@ -69,7 +72,7 @@ class Visitor(Containers):
         return self._shells.run(VISITOR, replace(command, shell="bash"))
 
     def close(self) -> None:
-        """End the visitor's replayers and shells."""
+        """End straybit's shells in the visitor, and the processes that replay recorded requests."""
         for replayer in self._replayers:
             replayer.close()
         self._shells.close()

@@ -12,9 +12,10 @@ _METADATA_FOLDER = "straybit_other_wires-0.dist-info"
 
 
 def wire_files() -> dict[str, bytes]:
-    """Return the modules and entry points of other packages' wires, by their paths in a wheel.
+    """Return the files of the protocol parsers that other packages add to straybit's proxy.
 
-    A wire that cannot be loaded here is left out.
+    Those are their modules and entry points, by their paths in a wheel. A parser that cannot be
+    loaded here is left out.
     """
     wires = _other_wires()
     if not wires:
@@ -31,9 +32,9 @@ def wire_files() -> dict[str, bytes]:
 
 
 def wire_checks() -> str:
-    """Return Dockerfile lines that warn if another package's wire cannot be imported.
+    """Return Dockerfile lines that warn if another package's protocol parser cannot be imported.
 
-    The image still works without it. The proxy refuses a fault that needs the wire.
+    The proxy's image still works without it. The proxy refuses a fault that needs that parser.
     """
     advice = "it may only import its own Python modules, straybit_faults and the standard library"
     return "".join(
