@@ -10,10 +10,10 @@ from straybit.targets.compose.drafting.seen import SeenCluster
 
 
 class ApplicationTests(Family):
-    """Drafts the tests of a whole application: reboots, `down` and `up`, updates and writes."""
+    """Drafts the tests of a whole application: reboots, new containers, updates and writes."""
 
     def add_whole_application(self) -> None:
-        """Add the tests of the whole application that fit, if the tests run on a copy."""
+        """Draft the tests that reboot or update the whole application, if they run on a copy."""
         seen = self._seen
         if not self._outline.is_tested_as_a_whole:
             if seen.checked_callers:
@@ -40,9 +40,9 @@ class ApplicationTests(Family):
         self._add_writes()
 
     def _add_writes(self) -> None:
-        """Add the tests that write through the application.
+        """Draft the tests that write through the application's own API while a fault is active.
 
-        They run once the description has the visitor's `write` and `read`.
+        They only run once the description has the visitor's `write` and `read` commands.
         """
         seen = self._seen
         if not seen.ways_in:

@@ -27,16 +27,18 @@ _PURPOSE = (
 
 
 class LackingStore(NamedTuple):
-    """The `nodes` of a store without an entry in `backups`, and its `usual` commands."""
+    """A store for which the description has no backup commands, with the commands to suggest."""
 
     nodes: Sequence[str]
     usual: SuggestedBackup
 
 
 class BackupDraft:
-    """The entries that `backups` lacks: one for each store, and one for files and SQLite.
+    """Drafts the backup and restore commands that a description lacks under its key `backups`.
 
-    The latter is called `everything`, and also takes the commands of each single server.
+    There is one entry for each store, and one for the application's files and SQLite databases. The
+    latter is called `everything`, and also takes the commands of each store that is a single
+    server.
     """
 
     def __init__(self, seen: SeenApplication, stores: Mapping[str, LackingStore]) -> None:
@@ -54,7 +56,7 @@ class BackupDraft:
 
     @property
     def subjects(self) -> dict[str, str]:
-        """A phrase for the data of each entry, by the entry's name."""
+        """A phrase that says which data each suggested backup covers, by the backup's name."""
         subjects = {name: name for name in self._separate}
         if places := self._places:
             phrases = [*self._included, *map(name_place, places[:MAX_NAMED_PLACES])]
@@ -64,9 +66,9 @@ class BackupDraft:
         return subjects
 
     def lines(self) -> Iterator[str]:
-        """Yield the lines of a comment that suggests the missing entries of `backups`.
+        """Yield the YAML comment that suggests backup commands for a drafted description.
 
-        A user's script may prune old backups, so none has been run.
+        A user's script may prune old backups, so none of the commands has been run.
         """
         entries = {name: self._stores[name].usual for name in self._separate}
         if self._places:
@@ -82,7 +84,7 @@ class BackupDraft:
             yield from (f"#   {line}" for line in _command_lines(suggestion))
 
     def _suggest_everything(self) -> SuggestedBackup:
-        """Return the commands that back up and restore all stores and files together.
+        """Return the commands that back up and restore all of an application's stores and files.
 
         The stores come first, so that each file which a row names is in the backup, too.
         """
@@ -126,7 +128,7 @@ class BackupDraft:
 
 
 def _find_lacking_places(seen: SeenApplication) -> list[DataPlace]:
-    """Return the files and SQLite that no entry covers."""
+    """Return the data folders and SQLite files for which the description has no backup commands."""
     if EVERYTHING in (*seen.backed_up, *seen.services, *seen.description.groups):
         return []
     return [place for place in find_own_places(seen) if place.service not in seen.backed_up]

@@ -64,7 +64,7 @@ def _require(driver: Driver[Any, Any], command: str) -> None:
 
 
 def fill_in(template: str, values: Mapping[str, str]) -> str:
-    """Replace each `<NAME>`, and drop the lines that this leaves empty."""
+    """Fill in each `<NAME>` placeholder of a command template, and drop lines that become empty."""
 
     def value_of(match: re.Match[str]) -> str:
         value = values[match[1]]

@@ -30,9 +30,10 @@ _ID = re.compile(rb"[\da-f]{8}-[\da-f-]{27}|[^\W_]*\d[^\W_]*")
 
 
 def with_caches(seen: SeenApplication, services: ComposeServices, say: Say) -> SeenApplication:
-    """Mark as caches the stores that the application fills again.
+    """Find the stores that are only caches: empty each in the copy, and see if it is refilled.
 
-    Call this last, since it empties those stores.
+    Return the findings `seen` with those stores marked. Call this last, since it deletes their
+    data.
     """
     assert services.copy is not None, "only the store of a copy may be emptied"
     stores = list(seen.stores)
@@ -101,12 +102,11 @@ def _keys_in(readings: Iterable[Reading]) -> _Keys:
 
 
 def is_refilled(before: _Keys, after: _Keys, *, in_original: _Keys) -> bool:
-    """Return whether an emptied store has been filled again, like a cache.
+    """Return whether the application has refilled an emptied key-value store, as it would a cache.
 
-    Some old keys must be back, and no kind of lasting key may be missing.
-
-    Keys are of one kind if they differ only in numbers and ids.
-    A lasting key that is back must have its old value, which a counter has not.
+    Some old keys must be back, and so must one of each kind of key that does not expire. Keys are
+    of one kind if they differ only in numbers and ids. A key without expiry that is back must have
+    its old value, which a counter has not.
     """
     are_back = before.keys() & after.keys()
     if not are_back or any(before[key] not in (EXPIRING, after[key]) for key in are_back):

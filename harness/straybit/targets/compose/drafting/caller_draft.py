@@ -27,7 +27,7 @@ _EXAMPLE_PORT = 8000
 
 
 class CallerDraft:
-    """Drafts the key `callers`, and the comments on the visitor's commands.
+    """Drafts the `callers` section of a description, and example commands for the visitor.
 
     `stores` has the name of each store, by its first node.
     """
@@ -37,7 +37,7 @@ class CallerDraft:
         self._stores = stores
 
     def lines(self) -> Iterator[str]:
-        """Yield the lines of the key `callers`, and comments on what it leaves unchecked."""
+        """Yield the YAML lines of a drafted `callers` section, and comments on what is untested."""
         if callers := self._seen.drafted_callers:
             yield from comment(_PURPOSE)
             yield "callers:"
@@ -63,7 +63,10 @@ class CallerDraft:
             yield f"ports: {sequence(caller.ports)}"
 
     def visitor_lines(self) -> Iterator[str]:
-        """Yield a comment on the visitor's `prepare` and `healthy`, if there is a way in."""
+        """Yield a YAML comment with example `prepare` and `healthy` commands for the visitor.
+
+        There is none unless the visitor can reach the application over HTTP.
+        """
         if address := self._address:
             curl = self._curl
             yield from comment(_VISITOR_PURPOSE)
@@ -71,7 +74,7 @@ class CallerDraft:
             yield f"# healthy: {{visitor: '{curl} -f -b \"session=$$PREPARED\" {address}/account'}}"
 
     def write_lines(self) -> Iterator[str]:
-        """Yield a comment on the visitor's `write` and `read`."""
+        """Yield a YAML comment with example `write` and `read` commands for the visitor."""
         if address := self._address:
             curl = self._curl
             yield from comment(_WRITES_PURPOSE)
@@ -80,7 +83,10 @@ class CallerDraft:
 
     @property
     def _address(self) -> str:
-        """Where the visitor reaches the application: a published port, or else any for HTTP."""
+        """The address at which the visitor reaches the application over HTTP, or "".
+
+        A published port is preferred.
+        """
         if not self._seen.description.copy:
             return ""
         needed = {name: one for name, one in self._seen.callers.items() if not one.is_optional}
@@ -120,7 +126,7 @@ class CallerDraft:
         yield from (f"its requests to {self._stores[node]}" for node in caller.requests)
 
     def describe_unchecked(self) -> Iterator[str]:
-        """Yield lines about the uses of stores without a check, and about how to give them one."""
+        """Yield lines on which services are not tested with their stores, and how to fix that."""
         callers = self._seen.callers.items()
         for site in (site for _, caller in callers for site in caller.unreached_sites):
             yield (

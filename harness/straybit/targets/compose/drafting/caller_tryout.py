@@ -22,11 +22,10 @@ RECONNECT_S = 20.0
 
 
 class CallerTryout:
-    """Finds out how the tests can check each service in `names`.
+    """Finds out by trying how drafted tests can tell that each service in `names` works.
 
-    Methods raise BackendError and ProxyError. Methods raise BackendError and ProxyError.
-
-    It needs the recording of all links since attaching.
+    It needs the traffic that the proxies have recorded on all links since attaching. Methods raise
+    BackendError and ProxyError.
     """
 
     def __init__(
@@ -46,9 +45,10 @@ class CallerTryout:
         self._choice = PageChoice(neighbours, self._use)
 
     def run(self, *, silent: Collection[str]) -> dict[str, TriedCaller]:
-        """Try each service, and once more after a restart if attaching may have broken any.
+        """Return for each service how tests can tell that it works, as found by trying.
 
-        The `silent` ones are known to send no requests by themselves.
+        If attaching has cut a service off from its store, that service is restarted, and all are
+        tried again. The `silent` ones are known to send no requests by themselves.
         """
         self._use.record()
         tried = self._try_all(silent)
@@ -63,10 +63,10 @@ class CallerTryout:
         return {name: self._with_role(name, running) for name in running}
 
     def _try_all(self, silent: Collection[str]) -> dict[str, TriedCaller]:
-        """Try each running service once, and return how it can be checked.
+        """Probe each running service once, and return how tests can tell that it works.
 
-        Those with a published port come first, so that their pages are the ones that reach the
-        stores.
+        Services with a published port come first, so that their web pages are the ones chosen to
+        reach the stores.
         """
         self._use.watch(self._say, silent=silent)
         names = [name for name in self._names if self._services.running(name)]

@@ -20,7 +20,10 @@ MAX_OTHER_FOLDERS = 3
 
 
 class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
-    """A store, an SQLite file or a folder. A folder `is_data` unless all of it is disposable."""
+    """A place where an application keeps data: a store's folder, an SQLite file, or another folder.
+
+    `is_data` is false for a folder whose files may all be lost, such as caches.
+    """
 
     service: str
     kind: Literal["store", "sqlite", "folder"]
@@ -37,12 +40,12 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def survives(self) -> bool:
-        """Whether the place's files are still there after `down` and `up`."""
+        """Whether a folder or file of data is still there after `docker compose down` and `up`."""
         return self.place is Place.MOUNT
 
     @property
     def folder(self) -> str:
-        """The folder at which a volume would keep this data."""
+        """The container path at which a volume would keep a given folder or file of data."""
         return dirname(self.path) if self.kind == "sqlite" else self.point or self.path
 
     def __str__(self) -> str:
@@ -55,9 +58,9 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
-    """Yield a line for each place of data, on whether it survives `down` and `up`.
+    """Yield a line for each folder or file of data, on whether it survives `docker compose down`.
 
-    Of the folders without data, only the first few get one.
+    Of a service's folders without data, only the first few get a line.
     """
     others = Counter[str]()
     for one in places:

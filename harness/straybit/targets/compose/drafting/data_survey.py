@@ -32,7 +32,10 @@ from straybit_faults.disk.conventions import Conventions
 
 
 def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks) -> SeenApplication:
-    """Return `seen` with the places where the application keeps data. Raises BackendError."""
+    """Find the folders and files in which an application keeps data, and add them to `seen`.
+
+    Raises BackendError.
+    """
     services = host.services
     jobs = find_backup_jobs(services.application.model)
     # A shared volume counts for the first of its containers.
@@ -61,7 +64,8 @@ def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks)
 def _find_store(services: ComposeServices, name: str, census: Census) -> Iterator[DataPlace]:
     """Yield the folders in which a store's container keeps its data.
 
-    Without a file that marks its folder, each mount counts.
+    They are recognised by a file that is typical of the store. Without such a file, each mount
+    counts.
     """
     pattern = folder_pattern(services.known_store(name))
     matches = filter(None, map(re.compile(pattern).match, census.all_files)) if pattern else ()
@@ -108,7 +112,10 @@ class _FolderSurvey:
     callers: Mapping[str, CallerSettings]
 
     def find_folders(self, name: str, census: Census) -> Iterator[DataPlace]:
-        """Yield each folder with its data, or with its disposable files if it has no data."""
+        """Yield each folder in which a container has written files, with their number and size.
+
+        Disposable files, such as caches, are only counted if the folder has no data.
+        """
         reasons, new_folders = self._explain_disposable(name, census)
         if not new_folders and any(census.point_of(path) == LAYER for path in census.files):
             services = self.host.services
@@ -135,7 +142,10 @@ class _FolderSurvey:
             )
 
     def _explain_disposable(self, name: str, census: Census) -> tuple[dict[str, str], set[str]]:
-        """Return why each file is disposable, or "", and any folders that the image has lacked."""
+        """Return why each file of a container may be lost without harm, or "" if it is data.
+
+        Also return the folders that are known to be missing from the container's image.
+        """
         new_folders: set[str] = set()
         conventions = Conventions(census.files)
         reasons = {path: conventions.why_disposable(path) for path in census.files}

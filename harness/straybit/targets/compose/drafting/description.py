@@ -80,7 +80,7 @@ _DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
 
 @dataclass(frozen=True)
 class _Entry:
-    """The command of a service for one key. `note` is a comment for the user."""
+    """One service's command in a drafted description, with a `note` to write beside it."""
 
     command: TriedCommand
     note: str = ""
@@ -90,7 +90,10 @@ _UNKNOWN = _Entry(TriedCommand("", "straybit does not know this program"))
 
 
 class DescriptionDraft:
-    """A draft of the keys that x-straybit lacks. The `taken` ones stand somewhere else."""
+    """Drafts the settings that an application's description lacks, from what `init` has seen.
+
+    The keys in `taken` are already defined elsewhere, and are left out.
+    """
 
     def __init__(self, seen: SeenApplication, taken: Collection[str]) -> None:
         self._seen = seen
@@ -119,7 +122,7 @@ class DescriptionDraft:
         self.backups = BackupDraft(seen, self._find_stores_without_backups())
 
     def _find_stores_without_backups(self) -> dict[str, LackingStore]:
-        """Return the stores of keys that have no entry in `backups`, by the name for that entry."""
+        """Return the key-value stores that have no backup commands in the description, by name."""
         seen = self._seen
         stores = {name: store.settings for name, store in self._stores.items()}
         stores.update(seen.description.stores)
@@ -140,9 +143,9 @@ class DescriptionDraft:
         return lacking
 
     def _add_checks(self, store: KnownStore) -> None:
-        """Add a store's patterns to `checks`.
+        """Add the log patterns of a store's integrity checks to the drafted `checks`.
 
-        Two stores may use one name for different lines. The later one then gets a prefix.
+        Two stores may use one name for different patterns. The later one then gets a prefix.
         """
         for name, pattern in store.checks.items():
             if self.checks.setdefault(name, pattern) != pattern:
@@ -159,9 +162,9 @@ class DescriptionDraft:
                 self._add_group(f"{name}-{role.name}", members)
 
     def _add_store(self, cluster: SeenCluster) -> None:
-        """Add the entry of `stores` for a cluster, if a driver was tried on it.
+        """Add a cluster to the `stores` of the drafted description, if a driver was tried on it.
 
-        A store has the name of its only service, or of a group that has no strangers.
+        The store is named after its only service, or after a group that has no other services.
         """
         for store in () if "stores" in self._taken else self._seen.stores:
             nodes = store.settings.nodes
@@ -213,7 +216,10 @@ class DescriptionDraft:
     # -- what the tests can rely on ----------------------------------------------------------------
 
     def services_with(self, key: str) -> set[str]:
-        """Return the services that have a driver or a command for this key, and no blank."""
+        """Return the services that can do an operation such as `read`, by a driver or a command.
+
+        A command that is still a blank does not count.
+        """
         own = self._seen.description.commands[key]
         services = {service for service, text in own.items() if text != BLANK_COMMAND}
         services.intersection_update(self._seen.services)  # not the visitor
@@ -224,13 +230,13 @@ class DescriptionDraft:
         return services | {service for service in entries if not entries[service].command.error}
 
     def group_of(self, services: Iterable[str]) -> str | None:
-        """Return the smallest group that has all these services."""
+        """Return the description's smallest group that has all the given services, or None."""
         wanted = set(services)
         names = [name for name, members in self.groups.items() if wanted.issubset(members)]
         return min(names, key=lambda name: len(self.groups[name]), default=None)
 
     def blanks(self) -> Iterator[str]:
-        """Yield a line for each thing that the user has to fill in, with the reason."""
+        """Yield a line for each blank of the drafted description, with the reason for it."""
         for name, store in self._stores.items():
             if store.error and not store.regression:
                 words = "".join(_blank_login(store).values()) or "`skip: true`"
@@ -254,7 +260,7 @@ class DescriptionDraft:
         return bool(seen.calls) and not has_probes and "traffic" not in self._taken
 
     def _by_group(self, entries: Mapping[str, _Entry]) -> dict[str, _Entry]:
-        """Replace the services of a group by its name, if they have the same command."""
+        """Merge the drafted commands of a group's services into one entry, if all are equal."""
         left = dict(entries)
         named = {}
         for name, members in sorted(self.groups.items(), key=lambda group: -len(group[1])):
@@ -310,7 +316,7 @@ class DescriptionDraft:
             yield from (f"  {scalar(service)}: {{}}" for service in needed)
 
     def _group_lines(self) -> Iterator[str]:
-        """Yield the lines of the key `groups`, without the groups that a store implies."""
+        """Yield the YAML lines of the drafted `groups`, without those that a store implies."""
         implied = {name: store.settings.nodes for name, store in self._stores.items()}
         groups = {name: nodes for name, nodes in self.groups.items() if implied.get(name) != nodes}
         if groups:
@@ -386,7 +392,10 @@ class DescriptionDraft:
 
 
 def _setting_lines(store: TriedStore) -> Iterator[str]:
-    """Yield a store's settings that differ from the driver's defaults, or decide durability."""
+    """Yield the YAML lines of a store's drafted settings.
+
+    A setting that has the driver's default is left out, unless it affects durability.
+    """
     settings = store.settings
     defaults = msgspec.structs.asdict(type(settings)(kind="", port=settings.default_port))
     values = msgspec.structs.asdict(settings) | _blank_login(store)
@@ -431,7 +440,7 @@ def _blank_login(store: TriedStore) -> dict[str, str]:
 
 
 def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
-    """Yield a key, with a blank for each command that does not work."""
+    """Yield the YAML lines of a drafted section of commands, with a blank for each that failed."""
     yield f"{key}:"
     for name, entry in entries.items():
         if entry.command.error:
@@ -443,7 +452,7 @@ def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
 
 
 def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
-    """Yield a key as a comment, which shows where its commands go."""
+    """Yield an optional section of commands as a YAML comment, for the user to fill in."""
     yield from comment(f"Optional, and left out: {_UNKNOWN.command.error}")
     yield f"# {key}:"
     for name in entries:

@@ -16,9 +16,9 @@ from straybit.targets.compose.system.host import ComposeHost
 
 
 class DiskSurvey:
-    """Surveys which nodes of a copy keep data in volumes.
+    """Finds out which nodes of a copy keep their data in volumes, for drafting tests of disks.
 
-    `ids` are new ones that its stores have got `since` a Unix time.
+    It searches the volumes for `ids`, which were written to the stores after the Unix time `since`.
     """
 
     def __init__(
@@ -32,7 +32,7 @@ class DiskSurvey:
         self._say = say
 
     def add_to(self, seen: SeenApplication) -> SeenApplication:
-        """Return `seen` with the nodes whose disks can get faults, and with caches marked."""
+        """Add to the findings of `init` which nodes' disks can get faults, and which are caches."""
         data = self._disks.find_data()
         reasons = {
             service: data.describe_unreachable(self._services.replicas_of(service))
@@ -47,7 +47,10 @@ class DiskSurvey:
         return with_caches(seen, self._services, self._say)
 
     def _find_holders(self, s3: Mapping[str, TriedEndpoint]) -> list[str]:
-        """Return the nodes with new data in a volume. Without keys for S3, go by their roles."""
+        """Return the nodes whose volumes contain the data that straybit has just written.
+
+        If no S3 credentials work, an object store's nodes are chosen by their roles instead.
+        """
         if not (with_volumes := self._disks.nodes()):
             return []
         ids = set(self._ids)

@@ -21,7 +21,7 @@ class DiskTests(Family):
     """Drafts the tests of bit rot and of power failures."""
 
     def add_disk_faults(self, cluster: SeenCluster) -> None:
-        """Add the tests of disks that fit a cluster, or note why none does."""
+        """Draft the tests of bit rot and power failure for a cluster, or note why it gets none."""
         faults = "bit rot" if self._outline.is_tested_as_a_whole else "a power failure or bit rot"
         seen = self._seen
         holders = [node for node in seen.nodes_of(with_data(cluster)) if node in seen.holders]
@@ -62,7 +62,7 @@ class DiskTests(Family):
                 self._add_power_loss(cluster)
 
     def _is_application(self, cluster: SeenCluster) -> bool:
-        """Return whether a cluster has only callers that keep none of straybit's own writes."""
+        """Return whether a set of services has only callers, whose disks hold no workload data."""
         seen = self._seen
         has_data = not set(seen.holders).isdisjoint(seen.nodes_of(cluster.services))
         return set(cluster.services) <= set(seen.checked_callers) and not has_data
@@ -71,7 +71,7 @@ class DiskTests(Family):
         return [path for name, path in self._seen.unmounted if service_of(name) in cluster.services]
 
     def _add_power_loss(self, cluster: SeenCluster) -> None:
-        """Add the test of a power failure.
+        """Draft the test of a power failure for a cluster.
 
         All nodes with data fail together, since any one of them could hide the others' loss.
         """

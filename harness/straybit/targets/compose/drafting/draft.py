@@ -32,7 +32,10 @@ BUDGET_STEP_S = 10
 
 
 class SuiteDraft:
-    """The tests that fit an application. `omissions` has a sentence on each that does not."""
+    """The test module that `init` drafts for an application.
+
+    `omissions` has a sentence on each test that does not fit the application.
+    """
 
     def __init__(self, seen: SeenApplication, description: DescriptionDraft) -> None:
         self._seen = seen
@@ -67,7 +70,7 @@ class SuiteDraft:
             self._messages.add_write(cluster)
 
     def _add_for_others(self) -> None:
-        """Add the tests for services that are neither peers nor known stores."""
+        """Draft the tests for the services that belong to no known store and no set of peers."""
         seen = self._seen
         in_clusters = {service for cluster in seen.clusters for service in cluster.services}
         if readers := sorted(self._description.services_with("read") - in_clusters):
@@ -105,7 +108,10 @@ class SuiteDraft:
 
     @property
     def gaps(self) -> list[str]:
-        """The omitted tests that a change of the description or the application could allow."""
+        """A sentence on each test that the draft omits, but that the user could make possible.
+
+        That would take a change of the description or of the application.
+        """
         return [line for line in self.omissions if line not in self._outline.inapplicable]
 
     def source(self) -> str:
@@ -122,7 +128,7 @@ class SuiteDraft:
         return f"{head}{self._omissions_source()}\n{body}"
 
     def _functions(self, chosen: Iterable[str]) -> list[str]:
-        """Return the source of each use of these templates."""
+        """Return the source code of each drafted test function that uses one of the templates."""
         functions = []
         for template in chosen:
             uses = self._outline.uses[template]
@@ -132,7 +138,7 @@ class SuiteDraft:
         return functions
 
     def _backups_comment(self) -> str:
-        """Return the tests that still need the user's commands, as a comment."""
+        """Return the drafted tests of backups, commented out until the user supplies commands."""
         if not (names := list(self._description.backups.subjects)):
             return ""
         described = list(self._seen.backed_up)
@@ -159,7 +165,7 @@ def _as_list(template: str, sentences: Sequence[str]) -> str:
 
 
 def _suffixes(subjects: Sequence[str]) -> list[str]:
-    """Return a suffix for each subject that makes the names of their tests differ."""
+    """Return suffixes that make test names unique when one test is drafted for several subjects."""
     if len(subjects) == 1:
         return [""]
     suffixes = ["_in_" + re.sub(r"\W+", "_", subject) for subject in subjects]

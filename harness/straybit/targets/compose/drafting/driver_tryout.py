@@ -45,7 +45,10 @@ _LAST_PORT = re.compile(r"(?:^|:)(\d+)(?:[,/]|$)")
 
 
 class DriverTryout:
-    """Tries drivers on sets of services. Closing it removes all that they have written."""
+    """Finds working driver settings for the stores of an application, by trying them.
+
+    Closing it removes all data that the drivers have written.
+    """
 
     def __init__(
         self,
@@ -65,9 +68,9 @@ class DriverTryout:
         """For each container, a newly written id that it has shown."""
 
     def try_data(self, names: Collection[str], own: _Named | None = None) -> None:
-        """Log in to these services, and write until each node shows some of that.
+        """Log in to a store with its driver, and write until each node shows some of the data.
 
-        Without the user's `own` settings, it tries those that the store's facts suggest.
+        Without the user's `own` settings, it tries those that are usual for that kind of store.
         """
         if (nodes := tuple(sorted(names))) not in self._tried:
             candidates = [own] if own else list(self._candidates(nodes))
@@ -82,7 +85,10 @@ class DriverTryout:
             self._tried[nodes] = tried, driven
 
     def try_cluster(self, names: Collection[str], own: _Named | None = None) -> TriedStore:
-        """Try a driver on these services, wait until they are healthy, and return the result."""
+        """Try a store's driver on its services, and return the settings with what was learned.
+
+        This waits until the nodes are healthy.
+        """
         self.try_data(names, own)
         tried, driven = self._tried[tuple(sorted(names))]
         if driven is None or tried.error:
@@ -112,7 +118,7 @@ class DriverTryout:
         )
 
     def try_proxies(self, tried: TriedStore, neighbours: Neighbours) -> TriedStore:
-        """Add the proxies in front of a store to a result of `try_cluster`."""
+        """Find the balancers and poolers in front of a store, and add them to its settings."""
         _, driven = self._tried[tuple(sorted(tried.settings.nodes))]
         if driven is None or tried.error:
             return tried
@@ -126,11 +132,14 @@ class DriverTryout:
         return [driven for tried, driven in self._tried.values() if driven and not tried.error]
 
     def save_points(self) -> dict[str, str]:
-        """Return the mount point to which each node of a working store saves when it stops."""
+        """Return the mount point in which each store node saves its data when it stops.
+
+        Only the stores whose driver works are included.
+        """
         return {name: point for one in self._working for name, point in one.save_points().items()}
 
     def close(self) -> None:
-        """Remove the data, and close the connections."""
+        """Remove the data written to try the stores' drivers, and close their connections."""
         self._cleanup.close()
 
     def _start_timeout_s(self, names: Collection[str]) -> float:
@@ -148,9 +157,10 @@ class DriverTryout:
     # -- settings ----------------------------------------------------------------------------------
 
     def _candidates(self, nodes: Sequence[str]) -> Iterator[_Named]:
-        """Yield the driver settings to try for a store, the plainest first.
+        """Yield the driver settings to try for a store, the simplest first.
 
-        A tunnel into the container is last, since no fault hits it.
+        Connecting through a tunnel into the container comes last, since no network fault affects
+        that.
         """
         store = self._matches[nodes[0]].store
         containers = [name for node in nodes for name in self._services.replicas_of(node)]
@@ -169,7 +179,7 @@ class DriverTryout:
                 yield name, parse_store(name, {**values, "tls": tls, **login})
 
     def _ports_of(self, nodes: Sequence[str], store: KnownStore) -> Iterator[object]:
-        """Yield each value to try for the setting `port`."""
+        """Yield the ports at which to try a store's driver: one for all nodes, or one for each."""
         listeners = {}
         for node in nodes:
             container = self._services.replicas_of(node)[0]
@@ -188,10 +198,10 @@ class DriverTryout:
         return _first_port(texts)
 
     def _log_in(self, candidates: Sequence[_Named], timeout_s: float) -> _Result:
-        """Try the candidate settings until one can log in, and return it or the best failure.
+        """Try driver settings until one logs in to a store; return it, or the clearest failure.
 
-        Once a node has turned a login down, the others only get the usual time to start. A login
-        may still be created, but a server does not gain what its driver needs.
+        Once a node has rejected a login, the others only get the usual time to start. A login may
+        still be created, but a server never gains a feature that its driver needs.
         """
         results: list[_Result] = []
 
@@ -223,9 +233,9 @@ class DriverTryout:
         return results[-1]
 
     def _in_applications_database(self, working: DrivenStore) -> _Result | None:
-        """Try a driver in the application's own database, or return None unless that is safe.
+        """Log a store's driver in to the database that the application uses, if that is safe.
 
-        That database may have weaker settings than the default one.
+        Otherwise return None. That database may have weaker settings than the server's default one.
         """
         store = self._matches[working.settings.nodes[0]].store
         sources = list(map(self._services.login_source, working.containers))
@@ -277,9 +287,9 @@ class DriverTryout:
 
 
 def _without_futile_logins(results: Sequence[_Result]) -> list[_Result]:
-    """Return the results without other logins at ports that the driver cannot use.
+    """Drop the failed logins at ports whose server the store's driver does not support.
 
-    If the driver cannot use what listens at a port, no other login would help there.
+    No other login would help at such a port. The results that report the lack of support stay.
     """
 
     def listener(tried: TriedStore) -> object:
@@ -294,7 +304,7 @@ def _without_futile_logins(results: Sequence[_Result]) -> list[_Result]:
 
 
 def _vagueness(tried: TriedStore) -> tuple[bool, ...]:
-    """Return a sort key that puts the most informative failure first.
+    """Return a sort key that puts the most informative failure to log in to a store first.
 
     A server that has answered tells the user more than a port that has not.
     """

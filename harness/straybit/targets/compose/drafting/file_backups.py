@@ -22,7 +22,7 @@ _PYTHON_BACKUP = (
 
 
 def find_own_places(seen: SeenApplication) -> list[DataPlace]:
-    """Return the SQLite files and the folders with data that a backup must include.
+    """Return the SQLite files and data folders that a backup of the application must include.
 
     Folders that hold backups themselves are left out.
     """
@@ -37,13 +37,13 @@ def find_own_places(seen: SeenApplication) -> list[DataPlace]:
 
 
 def name_place(place: DataPlace) -> str:
-    """Return a phrase like `the files in /app/uploads of web`."""
+    """Describe a folder or file of data in a phrase like `the files in /app/uploads of web`."""
     what = "the SQLite file" if place.kind == "sqlite" else "the files in"
     return f"{what} {place.path} of {place.service}"
 
 
 class FileBackup:
-    """Writes the scripts that back up and restore the `places` of one service.
+    """Writes shell scripts that back up and restore a service's data folders and SQLite files.
 
     `command_lines` are those of the service's processes.
     """
@@ -62,7 +62,7 @@ class FileBackup:
     def for_each_service(
         cls, seen: SeenApplication, places: Sequence[DataPlace]
     ) -> dict[str, FileBackup]:
-        """Return the scripts of each service that has any of these places."""
+        """Return a writer of backup scripts for each service that has data in any of `places`."""
         by_service = defaultdict(list)
         for place in places:
             by_service[place.service].append(place)
@@ -73,14 +73,15 @@ class FileBackup:
 
     @property
     def programs(self) -> list[str]:
-        """The programs that the scripts need, and that the image may lack."""
+        """The programs that a service's backup scripts need, and that its image may lack."""
         needs = {"sqlite3": self._databases and not self._python, "tar": self._folders}
         return [program for program, is_needed in needs.items() if is_needed]
 
     def backup_script(self) -> str:
-        """Return a script that replaces the last backup only once the new one is complete.
+        """Return a shell script that backs up a service's SQLite files and data folders.
 
-        The databases come first, so that each file which a row names is in the backup, too.
+        It replaces the last backup only once the new one is complete. The databases come first, so
+        that each file which a row names is in the backup, too.
         """
         unfinished = self._unfinished
         lines = ["set -e", f"rm -rf {unfinished}", f"mkdir {unfinished}"]
@@ -91,7 +92,7 @@ class FileBackup:
         return "\n".join(lines)
 
     def restore_script(self) -> str:
-        """Return a script that fills the empty volumes."""
+        """Return a shell script that restores a service's backed-up files into empty volumes."""
         lines = ["set -e"]
         for folder in self._folders:
             archive = f"{FOLDER}/{self._name_of(folder)}.tar"
@@ -102,7 +103,7 @@ class FileBackup:
         return "\n".join(lines)
 
     def _name_of(self, path: str) -> str:
-        """Return the name of a path's backup, which needs no quotes."""
+        """Return the file name for the backup of a path. It needs no quoting in a shell."""
         words = re.sub(r"[^\w.-]", lambda match: f"%{ord(match[0]):x}", path.replace("/", "-"))
         return self._service + words
 

@@ -13,9 +13,10 @@ _STORING = ("bind", "volume")
 
 
 def find_idle_services(copy: ApplicationCopy) -> Iterator[str]:
-    """Yield each left-out service that has no data, no port, no caller and no callee.
+    """Yield each service that a copy lacks, and whose absence cannot affect the tests.
 
-    An updater with only the engine's socket is one. Raises EngineError.
+    Such a service has no data, no port, no caller and no callee, like an updater that only uses the
+    Docker socket. Raises EngineError.
     """
     model = copy.original.model
     linked = {name for link in find_links(model) for name in (link.caller, link.callee)}

@@ -9,9 +9,10 @@ _LISTENER = re.compile(r"([\w-]+)\\?://[^,\s]*:(\d+)")  # Java may escape the co
 
 
 def ports_to_try(settings: Mapping[str, Sequence[str]]) -> list[dict[str, int]]:
-    """Return each service's port, for each name of a listener that all of them have.
+    """Return the port of each service for each named listener that all nodes of a store have.
 
-    Each service has lists of `NAME://HOST:PORT`, of which the last one counts.
+    `settings` has each service's lists of `NAME://HOST:PORT`, as Kafka writes them. The last list
+    counts.
     """
     ports = {name: dict(_LISTENER.findall("".join(lists[-1:]))) for name, lists in settings.items()}
     first, *others = ports.values()

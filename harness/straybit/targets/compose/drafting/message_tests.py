@@ -26,7 +26,7 @@ CRC_CHECK = "gossip-crc"
 
 
 class MessageTests(Family):
-    """Drafts the tests that flip a bit in an upload, a routine message or a write."""
+    """Drafts the tests that flip a bit in an upload, a write, or a message between nodes."""
 
     def add_upload(self) -> None:
         """Add the test that MD5 rejects a changed upload to S3."""
@@ -49,7 +49,7 @@ class MessageTests(Family):
         self._outline.add(templates.MD5_TEST, SeenCluster((service,)), fault=fault)
 
     def add_message(self, cluster: SeenCluster) -> None:
-        """Add a flip in a message that the nodes keep sending."""
+        """Draft a test that flips a bit in a message which a cluster's nodes send periodically."""
         flip = self._routine_flip(cluster, [FieldClass.CHECKSUM])
         check = cluster.store.message_check if cluster.store else CRC_CHECK
         if flip and check in self._description.checks:
@@ -67,7 +67,10 @@ class MessageTests(Family):
             )
 
     def _routine_flip(self, cluster: SeenCluster, classes: Sequence[FieldClass]) -> Flip | None:
-        """Return a flip in a routine message, for the first of the field classes that has one."""
+        """Choose a flip in a message that a cluster's nodes send periodically, or return None.
+
+        `classes` are the kinds of field to aim at, such as checksums, in order of preference.
+        """
         messages = self._seen.messages_within(cluster)
         survey = LinkSurvey(ports={}, names=NodeNames(self._seen.nodes, self._description.groups))
         for field_class in classes:
@@ -84,7 +87,7 @@ class MessageTests(Family):
         return None
 
     def add_write(self, cluster: SeenCluster) -> None:
-        """Add a flip in a write on its way to a replica."""
+        """Draft a test that flips a bit in a write on its way to a store's replica."""
         fault = "a changed write"
         readers = self._outline.with_command("read", cluster)
         has_commands = readers and self._outline.with_command("write", cluster)

@@ -53,9 +53,9 @@ class Neighbours:
         return _has_link(self._attachment.proxied(), service, callees)
 
     def may_call(self, service: str, callees: Collection[str]) -> bool:
-        """Return whether a service has called any of the `callees`, or its settings suggest so.
+        """Return whether a service has called any of `callees`, or its settings suggest it will.
 
-        Many services connect only for a request.
+        Many services connect only when they handle a request.
         """
         return not self.callees_of(service).isdisjoint(callees)
 

@@ -41,7 +41,10 @@ class OutageTests(Family):
     """Drafts the tests of kills, partitions, restarts and storms."""
 
     def add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
-        """Add the kill of one node, and its partition or a failover."""
+        """Draft the tests that kill one node of a cluster, and that cut it off from the others.
+
+        If the cluster can replace its leader, the latter is a test of that failover.
+        """
         seen = self._seen
         victim = seen.nodes_of(with_data(cluster))[-1]
         leader = self._outline.leader_source(cluster)
@@ -122,7 +125,10 @@ class OutageTests(Family):
         return f'Isolate(node, within="{group}")' if group else "Isolate(node)"
 
     def _add_coordinators(self, cluster: SeenCluster, failover: FailoverMode) -> None:
-        """Add a test of the outage of each coordinator, once even if several stores share it."""
+        """Draft a test of the outage of each service in which a store elects its leader.
+
+        Such a coordinator, like etcd, gets only one test even if several stores share it.
+        """
         for coordinator in self._seen.coordinators_of(cluster):
             if self._outline.name_of(coordinator) in dict(
                 self._outline.uses[templates.COORDINATOR_TEST]
@@ -139,7 +145,10 @@ class OutageTests(Family):
             )
 
     def _can_overwrite(self, cluster: SeenCluster, *, has_outage: bool) -> bool:
-        """Return whether a test can have the mixed workload, and note the reason if not."""
+        """Return whether a cluster can be tested with overwrites and deletes during an outage.
+
+        If not, note the reason for the user.
+        """
         kinds = self._kinds_of(cluster)
         if kinds and Kind.PUT not in kinds:  # it has nothing that could be overwritten
             return False
@@ -168,7 +177,7 @@ class OutageTests(Family):
         return templates.LINEARIZABLE.format(store=cluster.store.name)
 
     def add_full_copy(self, cluster: SeenCluster) -> None:
-        """Add an outage after which a node needs all data anew."""
+        """Draft a test in which a node is away until it must copy all data from the others."""
         group = self._description.group_of(cluster.services)
         if reason := _why_no_full_copy(self._seen, cluster):
             self._outline.omit("a full copy", cluster, reason)
@@ -180,7 +189,7 @@ class OutageTests(Family):
             self._outline.add(templates.FULL_COPY_TEST, cluster, kind=kind, group=argument)
 
     def add_roll(self, cluster: SeenCluster) -> None:
-        """Add a rolling restart, unless the orderly reboot asks the same."""
+        """Draft a test of a rolling restart, unless the drafted reboot already covers it."""
         if self._is_restart_covered(cluster):
             return
         if reason := self._outline.why_unstoppable(cluster):
@@ -191,19 +200,19 @@ class OutageTests(Family):
         )
 
     def _is_restart_covered(self, cluster: SeenCluster) -> bool:
-        """Return whether the orderly reboot and the kill leave a restart nothing to show.
+        """Return whether the drafted tests of a reboot and a kill make one of a restart needless.
 
-        A broker that stops in order tells its clients so, and some of them then never reconnect.
-        Only a restart shows that, because a reboot also starts those clients anew.
+        A broker that shuts down cleanly tells its clients so, and some of them then never
+        reconnect. Only a restart shows that, because a reboot also starts those clients anew.
         """
         is_alone = len(self._seen.nodes_of(cluster.services)) == 1
         has_broker_clients = Kind.SEND in self._kinds_of(cluster) and self._seen.checked_callers
         return self._outline.is_tested_as_a_whole and is_alone and not has_broker_clients
 
     def add_down_and_up(self, cluster: SeenCluster) -> None:
-        """Add the test of `down` and `up` for a cluster and all that it calls.
+        """Draft the test of `docker compose down` and `up` for a cluster and all that it calls.
 
-        A store also needs what its coordinator keeps.
+        Those are included because a store also needs the data of a coordinator such as etcd.
         """
         seen = self._seen
         if self._outline.is_tested_as_a_whole:
@@ -220,7 +229,7 @@ class OutageTests(Family):
             self._outline.add(templates.DOWN_TEST, cluster, nodes=nodes)
 
     def add_storm(self, cluster: SeenCluster) -> None:
-        """Add a storm of random faults."""
+        """Draft the test that runs a storm of random faults on a cluster."""
         nodes = self._description.group_of(cluster.services) or cluster.services
         self._outline.add(templates.STORM_TEST, cluster, nodes=json.dumps(nodes))
 

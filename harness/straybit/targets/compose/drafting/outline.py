@@ -18,7 +18,7 @@ NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_d
 class SuiteOutline:
     """The tests that a draft has so far, and the reasons for those that it omits.
 
-    `uses` has the subject and the values of each use of a template.
+    `uses` has, for each template of a test, what each such test is about and the values to fill in.
     """
 
     def __init__(self, seen: SeenApplication, description: DescriptionDraft) -> None:
@@ -32,16 +32,19 @@ class SuiteOutline:
         """The omissions that no change of the description could turn into a test."""
 
     def add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
-        """Add a test. If there are several, the cluster and the `part` tell their names apart."""
+        """Add a test to the draft, from a template of its source and the values to fill in.
+
+        If a template is used several times, the cluster and `part` tell the tests' names apart.
+        """
         subject = f"{self.name_of(cluster)} {part}".strip()
         self.uses[template].append((subject, values))
 
     def omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
-        """Note why a cluster gets no test of a fault."""
+        """Note for the user why the draft has no test of some fault for a cluster."""
         self.omissions.append(f"No test of {fault} for {self.name_of(cluster)}: {reason}.")
 
     def rule_out(self, sentence: str) -> None:
-        """Note a test that could never apply."""
+        """Note for the user that the draft omits a test which could never fit this application."""
         self.omissions.append(sentence)
         self.inapplicable.append(sentence)
 
@@ -50,11 +53,14 @@ class SuiteOutline:
         return self.description.group_of(cluster.services) or ", ".join(cluster.services)
 
     def with_command(self, key: str, cluster: SeenCluster) -> list[str]:
-        """Return the services of a cluster that have a driver or a command for this key."""
+        """Return a cluster's services that have a driver or a command for an operation.
+
+        `key` names the operation as in the description, such as `read`.
+        """
         return sorted(self.description.services_with(key).intersection(cluster.services))
 
     def leader_source(self, cluster: SeenCluster) -> str:
-        """Return the call that finds the leader of a cluster, or an empty string."""
+        """Return the Python expression by which a drafted test finds a cluster's leader, or ""."""
         description = self.description
         if not self.with_command("leader", cluster):
             return ""
@@ -69,16 +75,20 @@ class SuiteOutline:
         return f'cluster.leader("{group}")'
 
     def expectation(self, check: str) -> str:
-        """Return the line that waits for a check, if the description has it."""
+        """Return the source line with which a drafted test expects a check to detect its fault.
+
+        If the description lacks that check, the line only watches the trial.
+        """
         if check in self.description.checks:
             return f'trial.expect_detected(by="{check}")'
         return NO_KNOWN_LINE
 
     @cached_property
     def is_tested_as_a_whole(self) -> bool:
-        """Whether the application gets tests as a whole, such as a reboot.
+        """Whether the draft gets tests of the application as a whole, such as a reboot.
 
-        It does not if it only has stores without a policy, since their own tests ask the same.
+        It does not if there are only stores without a restart policy, since their own tests cover
+        the same.
         """
         seen = self.seen
         has_probes = bool(seen.clusters or seen.description.healthy or seen.with_healthcheck)
@@ -91,7 +101,10 @@ class SuiteOutline:
         return next(filter(None, map(self.seen.unkillable.get, cluster.services)), "")
 
     def names_source(self, names: Sequence[str]) -> str:
-        """Return the argument of a fault that takes a group, a service or a list."""
+        """Return the Python literal that names the victims of a fault in a drafted test.
+
+        It is a group's name, a service's name, or a list of services.
+        """
         group = self.description.group_of(names)
         if group and len(self.description.groups[group]) == len(names):
             names = (group,)
@@ -99,7 +112,7 @@ class SuiteOutline:
 
 
 class Family:
-    """The base of the classes that each add one family of related tests to an outline."""
+    """The base of the classes that each add one family of related tests to a drafted suite."""
 
     def __init__(self, outline: SuiteOutline) -> None:
         self._outline = outline
@@ -108,10 +121,10 @@ class Family:
 
 
 def node_source(node: str, leader: str) -> str:
-    """Return the expression that names the leader if there is one, or else this node."""
+    """Return the Python expression for a drafted test's victim: the leader, or else `node`."""
     return f'{leader}  # or any node, such as "{node}"' if leader else f'"{node}"'
 
 
 def with_data(cluster: SeenCluster) -> Collection[str]:
-    """Return the services whose role is to keep data, or all if that is not known."""
+    """Return a cluster's services that keep data, or all of them if their roles are unknown."""
     return [service for service, role in cluster.roles.items() if role.files] or cluster.services

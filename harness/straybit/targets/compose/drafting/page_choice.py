@@ -22,9 +22,10 @@ MAX_WALKS = 6
 
 
 class PageChoice:
-    """Chooses the pages that show whether a service works.
+    """Chooses the web pages that drafted tests request to see whether a service works.
 
-    The requests that the pages cause are added to `use`. Methods raise BackendError and ProxyError.
+    The requests to stores that those pages cause are recorded in `use`. Methods raise BackendError
+    and ProxyError.
     """
 
     def __init__(self, neighbours: Neighbours, use: StoreUse) -> None:
@@ -38,7 +39,10 @@ class PageChoice:
         """The services whose OpenAPI file has GETs that need a login."""
 
     def find_pages(self, name: str) -> list[Page]:
-        """Return the pages that check a service. A proxy's are those of the services behind it."""
+        """Return the web pages that tests should request to see whether a service works.
+
+        For a reverse proxy, those are pages of the services behind it.
+        """
         is_copy = self._services.copy is not None
         if not (is_copy or self._use.can_see_writes(name)) or name in self.writers:
             return []
@@ -62,7 +66,7 @@ class PageChoice:
         return [visit.page for visit in chosen]
 
     def why_unchecked(self, name: str) -> str:
-        """Return why no page of a service reaches its store, if there is a special reason."""
+        """Return why no web page of a service was found that uses its store, if known, or ""."""
         if name in self._with_logins:
             return (
                 "no page that init has tried reaches that without a login. "
@@ -73,7 +77,7 @@ class PageChoice:
     # -- through a proxy ---------------------------------------------------------------------------
 
     def unreached_sites(self, proxy: str, pages: Collection[Page]) -> list[Site]:
-        """Return a site of each service that answers none of these pages."""
+        """Return a reverse proxy's route to each service behind it that serves none of `pages`."""
         reached = (self._client.site_of(proxy, page) for page in pages)
         services = {site.service for site in reached if site}
         first_sites = {site.service: site for site in reversed(self._sites_of(proxy))}
@@ -83,7 +87,10 @@ class PageChoice:
         return [site for site in self._client.sites if site.proxy == proxy]
 
     def _choose_behind(self, proxy: str, service: str, ports: Sequence[int]) -> list[Visit]:
-        """Try each route of a service on each port, until one leads to a page with content."""
+        """Choose the web pages that reach a service through a reverse proxy.
+
+        This tries each route on each port, until one leads to a page with content.
+        """
         sites = [site for site in self._sites_of(proxy) if site.service == service]
         fronts = [site.page_on(port) for site in sites for port in ports]
         is_copy = self._services.copy is not None
@@ -134,7 +141,11 @@ class PageChoice:
         is_way_in: bool,
         earlier: Collection[Visit] = (),
     ) -> list[Visit]:
-        """Choose the front page, one with content, and those that cause new store requests."""
+        """Choose among a service's web pages those that tests should request.
+
+        They are the front page, one with content, and those that cause a new kind of request to a
+        store.
+        """
         chosen: list[Visit] = []
         refusals: list[Visit] = []
         visits = search.walk()

@@ -31,7 +31,10 @@ _ABSENT_UUID = "00000000-0000-4000-8000-000000000000"
 
 
 def is_harmless(path: str) -> bool:
-    """Return whether no word of a path names an action. A GET should do nothing, but some do."""
+    """Return whether a URL path looks safe to GET, since none of its words names an action.
+
+    A GET should change nothing, but some do.
+    """
     return not any(_ACTIONS.fullmatch(word.lower()) for word in _WORD.findall(path))
 
 
@@ -70,14 +73,17 @@ def _strings_in(document: object) -> Iterator[str]:
 
 @dataclass(frozen=True)
 class ApiPages:
-    """The GETs of an OpenAPI file, the most promising first. Their parameters have values."""
+    """The URL paths that take a GET according to an OpenAPI file, the most promising first.
+
+    Their parameters are filled in.
+    """
 
     public: Sequence[str] = ()
     with_login: Sequence[str] = ()
 
     @classmethod
     def read(cls, answer: PageAnswer) -> ApiPages | None:
-        """Return the pages of a reply that is OpenAPI 3 or Swagger 2 in JSON, or else None."""
+        """Parse an HTTP reply as OpenAPI 3 or Swagger 2 in JSON; return its GET paths, or None."""
         document = _parse_json(answer.body)
         if not (isinstance(document, dict) and document.keys() & {"openapi", "swagger"}):
             return None
@@ -92,7 +98,7 @@ class _OpenApi:
     document: Mapping[str, Any]
 
     def list_pages(self) -> ApiPages:
-        """Return the paths that take a GET, with the fewest parameters first.
+        """Return the paths of an OpenAPI file that take a GET, with the fewest parameters first.
 
         A page without parameters is likelier to have content.
         """
@@ -117,7 +123,7 @@ class _OpenApi:
         return path if path.startswith("/") and "{" not in path else ""
 
     def _resolve(self, node: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Follow a reference within the file."""
+        """Follow a `$ref` within an OpenAPI file."""
         reference = node.get("$ref", "")
         if not reference.startswith("#/"):
             return node
@@ -134,9 +140,9 @@ class _OpenApi:
         return f"{path}?{query}" if query else path
 
     def _value(self, parameter: Mapping[str, Any]) -> str:
-        """Return a value for a parameter: its example or its default, or else a made-up id.
+        """Return a value for an OpenAPI parameter: its example, its default, or a made-up id.
 
-        An id that does not exist is looked up in the store, too.
+        Even an id that does not exist makes the service query its store.
         """
         schema = {**parameter, **self._resolve(parameter.get("schema", {}))}
         examples = [schema.get("example"), schema.get("default"), *schema.get("enum", ())]

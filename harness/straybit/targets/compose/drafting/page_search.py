@@ -63,7 +63,7 @@ Period = tuple[float, float]
 
 @dataclass(frozen=True)
 class Visit:
-    """A page that has given the same `answer` again in each of these `periods`."""
+    """A web page that has given the same HTTP `answer` to several GETs, made during `periods`."""
 
     page: Page
     answer: PageAnswer
@@ -71,17 +71,18 @@ class Visit:
 
     @property
     def is_success(self) -> bool:
-        """Whether the page has content."""
+        """Whether a web page has answered with an HTTP status below 300."""
         return self.answer.status < HTTPStatus.MULTIPLE_CHOICES
 
 
 class PageSearch:
-    """One walk from the page `front` of a service that speaks HTTP on its `ports`.
+    """Crawls the web pages of a service from the page `front`, to find some for probing it.
 
-    If that page belongs to a site of a proxy, the walk stays with the service behind it.
-    `hints` are the paths of health checks.
-    On the user's own containers, `guard` gets each page with the time of its GET, and may raise.
-    No link is followed then.
+    The service speaks HTTP on `ports`. If it is a reverse proxy, the crawl stays with the service
+    behind `front`. `hints` are the URL paths that health checks use.
+
+    On the user's own containers, no link is followed, and `guard` is called with each page and the
+    time of its GET. It may raise to end the crawl.
     """
 
     def __init__(
@@ -110,7 +111,10 @@ class PageSearch:
         self._deadline = 0.0
 
     def walk(self) -> Iterator[Visit]:
-        """Yield the pages that answer steadily. Stop iterating to end the search."""
+        """Crawl a service, and yield the web pages that answer the same each time.
+
+        Stop iterating to end the crawl.
+        """
         hints = list(map(self._page_at, self._hints))
         if self._guard is None and self._site is None:
             with waiting_for(f"{self._service} to answer", START_S):
@@ -129,9 +133,9 @@ class PageSearch:
         yield from self._visit_all(map(self._page_at, (*PATHS, *MORE_PATHS)))
 
     def _page_at(self, path: str) -> Page:
-        """Return the page for a service's path, with the prefix of its route in front.
+        """Return the web page for a service's URL path, with its reverse proxy's prefix in front.
 
-        A proxy may strip that prefix, which the service then does not know.
+        The proxy may strip that prefix, so the service itself does not know it.
         """
         prefix = "" if path.startswith(self.front.path) else self.front.path.rstrip("/")
         return Page.parse(f"{self.front.host}:{self.front.port}{prefix}{path}")
@@ -143,7 +147,7 @@ class PageSearch:
             yield from self._visit_all(pages)
 
     def _take_links(self) -> list[Page]:
-        """Return the linked pages to visit next, and only one of those that differ only in ids."""
+        """Return the linked web pages to crawl next; only one of those that differ just in ids."""
         shapes = set(map(_shape_of, self._asked))
         pages: list[Page] = []
         for page in filter(self._may_ask, self._links):
@@ -155,7 +159,7 @@ class PageSearch:
         return pages
 
     def _look_for_api(self, page: Page) -> None:
-        """Read the OpenAPI file from a page, which may be the file itself or docs that name it."""
+        """Read a service's OpenAPI file from a web page that is that file, or that links to it."""
         answer = self._get(page) if self._may_ask(page) else None
         if answer and not self._read_api(answer) and "html" in answer.media_type:
             links = (link for link in links_in(answer) if link not in answer.links)
@@ -177,10 +181,10 @@ class PageSearch:
             self._links += self._resolve(visit.page, links, location=visit.answer.location)
 
     def _resolve(self, page: Page, links: Iterable[str], *, location: str = "") -> Iterator[Page]:
-        """Yield the pages to which a page's links lead, if they are the service's and harmless.
+        """Yield the pages that a web page links to, if they are on its service and safe to GET.
 
-        A link with a query is skipped, since that often has a token. A redirection may tell the
-        name that the service expects.
+        A link with a query is skipped, since that often has a token. A redirection may reveal the
+        host name that the service expects.
         """
         scheme = "https" if self._client.speaks_tls(self._service, page) else "http"
         for link in links:
@@ -212,7 +216,7 @@ class PageSearch:
             yield from visits
 
     def _visit(self, page: Page) -> Visit | None:
-        """Request a page several times, and return its visit if it answers the same each time.
+        """Request a web page several times, and return the result if it is the same each time.
 
         The first GET does not count: it may meet a connection that attaching has closed, or open a
         new one.
@@ -239,7 +243,7 @@ class PageSearch:
         return Visit(page, first, periods)
 
     def _get(self, page: Page) -> PageAnswer | None:
-        """Request a page once, and return its answer, or None for a failure."""
+        """Request a web page once, and return the HTTP reply, or None for a failure."""
         began = LIVE.now()
         try:
             reads = PageBody.JSON if self._guard is None else PageBody.HTML
@@ -253,7 +257,7 @@ class PageSearch:
 
 
 def _beside(paths: Iterable[str], file: str) -> Iterator[str]:
-    """Yield the path that `file` would have in each folder above these paths, outer ones first."""
+    """Yield the URL path of `file` in each parent folder of the given paths, outermost first."""
     for path in paths:
         folders = path.strip("/").split("/")[:-1]
         for depth in range(1, len(folders) + 1):

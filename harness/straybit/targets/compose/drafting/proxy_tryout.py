@@ -44,7 +44,10 @@ These are tried even if they have not called the store: a pooler waits for its f
 
 @dataclass(frozen=True)
 class _Port:
-    """A port that speaks the store's protocol. `error` is that of a write that has failed."""
+    """A service's port that speaks a store's protocol, and so may be a proxy in front of it.
+
+    `error` says why a trial write through it has failed, if one has.
+    """
 
     service: str
     number: int
@@ -53,9 +56,9 @@ class _Port:
 
 
 class ProxyTryout:
-    """Finds the proxies in front of a store by writing through their ports.
+    """Finds the balancers and poolers in front of a store, by writing through their ports.
 
-    It writes to the run of a working driver, which removes that data again.
+    It writes where the store's working driver does, so that driver removes the data again.
     """
 
     def __init__(self, driven: DrivenStore, neighbours: Neighbours) -> None:
@@ -71,7 +74,10 @@ class ProxyTryout:
         """
 
     def add_to(self, tried: TriedStore) -> TriedStore:
-        """Return the store with its `proxies`, and with a line for each that is left out."""
+        """Return a store's drafted settings with the balancers and poolers in front of it.
+
+        The result also has a sentence for each of them that cannot be tested.
+        """
         if not (self._driver.takes_proxies and (candidates := list(self._candidates()))):
             return tried
         for node in self._driven.nodes:
@@ -100,9 +106,9 @@ class ProxyTryout:
         )
 
     def _for_writes(self, ports: list[_Port]) -> list[_Port]:
-        """Return the ports of proxies that are meant for writes.
+        """Return those ports of a store's balancers and poolers that are meant for writes.
 
-        A port that only sometimes meets the leader is for reads, unless nothing else writes.
+        A port that only sometimes leads to the leader is for reads, unless nothing else writes.
         """
         neighbours = self._neighbours
         reliable = [port for port in ports if not port.error]

@@ -36,7 +36,10 @@ class KnownNode:
     error: str = ""
 
     def command(self, template: str) -> str:
-        """Return a command for this node; "" if it needs the reply to a login that has failed."""
+        """Fill in a command template for a store's node.
+
+        Return "" if the template needs the output of a login that has failed.
+        """
         try:
             return self.match.render(template)
         except UndefinedError:
@@ -70,9 +73,10 @@ def recognise_nodes(services: ComposeServices) -> dict[str, KnownNode]:
 def _choose_role(
     services: ComposeServices, name: str, candidates: Sequence[RoleMatch]
 ) -> KnownNode | None:
-    """Return a container as a node with the first role that fits it.
+    """Find out which role a store's container has, such as server or sentinel, by logging in.
 
-    Return None if the store answers, but runs in a way that no role describes.
+    The first of the `candidates` that fits counts. Return None if the store answers, but runs in a
+    way that no role describes.
     """
     for candidate in candidates:
         configs = find_configs(services, candidate.store, [name])
@@ -91,7 +95,10 @@ def _choose_role(
 
 
 def _log_in(services: ComposeServices, name: str, match: RoleMatch) -> tuple[KnownNode, str]:
-    """Return the node with the first client that works, and the output of its login."""
+    """Log in to a store's container with each command-line client until one works.
+
+    Return the node with that client, and the output of the login.
+    """
     login = match.role.login or match.store.login
     if not login:
         return KnownNode(match), ""

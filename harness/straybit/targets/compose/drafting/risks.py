@@ -24,7 +24,7 @@ MAX_NAMED = 3
 
 
 class _Event(Enum):
-    """An event that can lose data. The most common come first."""
+    """A kind of incident that can lose data, such as a crash. The most common come first."""
 
     NEW_CONTAINER = "A new container loses data"
     RESTART = "A restart or a crash can empty some data"
@@ -59,7 +59,7 @@ def list_risks(seen: SeenApplication) -> list[str]:
 
 
 def list_precautions(seen: SeenApplication) -> list[str]:
-    """Return advice on giving the data volumes, and on saving the data before any change."""
+    """Return advice on moving data into volumes, and on saving it before any such change."""
     folders = [folder for _, folder in _outside_volumes(seen)]
     surveys = filter(None, (store.survey for store in seen.stores))
     lines = []
@@ -72,7 +72,7 @@ def list_precautions(seen: SeenApplication) -> list[str]:
 
 
 def _outside_volumes(seen: SeenApplication) -> Iterator[tuple[str, ServiceFolder]]:
-    """Yield why a new container loses some data, and the folder that needs a volume."""
+    """Yield each data folder that is in no volume, with a sentence on why it would be lost."""
     caches = {node for store in seen.stores if store.is_cache for node in store.settings.nodes}
     places = (one for one in seen.data_places if one.service not in caches)
     at_risk = [one for one in places if one.is_data and not one.survives]
@@ -111,9 +111,9 @@ def _of_a_pull(seen: SeenApplication) -> Iterator[str]:
 def _of_lost_writes(
     store: KnownStore, lines: Sequence[str], *, fails_over: bool
 ) -> Iterator[Weakness]:
-    """Yield the weaknesses of a store that can lose writes here, and that have a remedy.
+    """Yield a store's known weaknesses that can lose writes in this set-up, and can be fixed.
 
-    A weakness that no setting prevents is no news about this set-up.
+    A weakness that no setting prevents says nothing about the user's set-up.
     """
     for weakness in store.weaknesses:
         applies = has_process(weakness.process, lines) and (

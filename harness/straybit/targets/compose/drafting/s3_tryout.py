@@ -41,7 +41,10 @@ _REGION = re.compile(rb"<Region>([\w.-]+)</Region>")
 
 
 def find_s3_port(services: ComposeServices, service: str, say: Say) -> S3Settings | None:
-    """Return the port and the region of a service that answers like S3, with blanks for keys."""
+    """Return the S3 settings of a service that answers like an S3 server, or None.
+
+    They have its port and region, and blanks for the credentials.
+    """
     for port in published_ports(services.application.model["services"][service]):
         try:
             address = services.published(service, port)
@@ -66,7 +69,7 @@ def find_s3_port(services: ComposeServices, service: str, say: Say) -> S3Setting
 def with_known_keys(
     services: ComposeServices, settings: S3Settings, servers: Mapping[str, RoleMatch]
 ) -> Iterator[S3Settings]:
-    """Yield the settings with each pair of keys that these services may have."""
+    """Yield S3 settings with each access key and secret key that the servers may accept."""
     for service, match in servers.items():
         configs = find_configs(services, match.store, [service])
         for keys in match.store.s3_keys or ():
@@ -86,7 +89,10 @@ def try_keys(
     blank: S3Settings,
     candidates: Sequence[S3Settings],
 ) -> TriedEndpoint:
-    """Upload with the first candidate whose variables exist, and add it to `endpoints`."""
+    """Try an S3 upload with the first candidate credentials whose variables exist.
+
+    The endpoint with those credentials is added to `endpoints`.
+    """
     for settings in candidates:
         try:
             endpoints.add(endpoint_of(services, service, settings))
@@ -103,7 +109,7 @@ def try_keys(
 
 
 def upload_samples(endpoints: S3Endpoints, service: str) -> Iterator[bytes]:
-    """Store one of the workload's objects in each size, and yield their ids."""
+    """Upload one workload object of each size to S3, and yield the unique value in each."""
     run = secrets.randbits(32)
     with closing(endpoints.connect(service, CHECKSUMS["md5"])) as s3:
         for number in range(len(PADDING_BYTES)):

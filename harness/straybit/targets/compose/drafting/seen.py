@@ -28,7 +28,7 @@ Those that were sent for a shorter time, such as those of a join, may never come
 
 @dataclass(frozen=True)
 class TriedCommand:
-    """A command, and why it does not work; `error` is empty if it does."""
+    """A shell command that `init` has tried for a draft, and its `error`; empty if it worked."""
 
     text: str
     error: str = ""
@@ -44,7 +44,7 @@ class TriedEndpoint:
 
 @dataclass(frozen=True, kw_only=True)
 class SuggestedBackup:
-    """The suggested keys for a store's entry in `backups`, or why there are none."""
+    """The commands that `init` suggests to back up and restore a store, or why there are none."""
 
     backup: str | Mapping[str, str] = ""
     restore_files: str | Mapping[str, str] = ""
@@ -59,7 +59,11 @@ UNTRIED_BACKUP = SuggestedBackup(why_none="straybit has not reached it with a dr
 
 @dataclass(frozen=True)
 class TriedStore:
-    """The settings of a driver, and why they do not work. `is_rejected` blames the login."""
+    """The driver settings that `init` has tried on a store, and what it has learned.
+
+    `error` says why they do not work, if they do not. `is_rejected` means that the login was
+    refused.
+    """
 
     settings: StoreSettings
     error: str = ""
@@ -94,9 +98,9 @@ class TriedStore:
 
 @dataclass(frozen=True)
 class TriedCaller:
-    """How the tests can check one service, as a draft of its `CallerSettings`.
+    """What `init` has found that tests can use to tell whether a service works.
 
-    The stores of `requests` are given by their first nodes.
+    It becomes the service's `CallerSettings`. In `requests`, each store goes by its first node.
     """
 
     requests: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -115,13 +119,16 @@ class TriedCaller:
 
     @property
     def is_checked(self) -> bool:
-        """Whether a test can see more than that the service runs."""
+        """Whether tests can tell that a service works, and not just that its container runs."""
         return not self.is_optional and bool(self.requests or self.ports or self.has_healthcheck)
 
 
 @dataclass(frozen=True)
 class SeenCluster:
-    """Services that work together. If their `store` is known, each has one of its `roles`."""
+    """Services that `init` has seen working together, such as the nodes of one store.
+
+    If they run a known `store`, `roles` has the role of each.
+    """
 
     services: tuple[str, ...]
     store: KnownStore | None = None
@@ -130,7 +137,7 @@ class SeenCluster:
 
 @dataclass(frozen=True, kw_only=True)
 class SeenApplication:
-    """What was seen of an application, and tried on it."""
+    """All that `straybit init` has learned by watching an application and trying commands on it."""
 
     description: Description
     """What the application's description already has."""
@@ -196,14 +203,14 @@ class SeenApplication:
 
     @cached_property
     def balancer(self) -> str | None:
-        """The S3 endpoint that forwards requests to other software, if there is one."""
+        """The service that balances S3 requests across the servers behind it, if there is one."""
         return find_balancer(self.s3, self.links, self.images)
 
     @cached_property
     def clusters(self) -> list[SeenCluster]:
-        """The known stores, and the other services that talk as peers; the largest first.
+        """The application's clusters: known stores, and other services that talk as peers.
 
-        Coordinators come last.
+        The largest come first. Those in which another store elects its leader come last.
         """
         taken = {self.balancer, *(name for cluster in self.known for name in cluster.services)}
         calls = (call for call in self.calls if taken.isdisjoint(call))
@@ -230,9 +237,10 @@ class SeenApplication:
 
     @property
     def drafted_callers(self) -> dict[str, TriedCaller]:
-        """The callers that go into the description.
+        """The services that the drafted description lists as `callers`.
 
-        One without a check or a policy is left out, since it may be a slow job.
+        A service that nothing can probe and that has no restart policy is left out, since it may be
+        a slow one-off job.
         """
         return {
             name: one
@@ -242,23 +250,26 @@ class SeenApplication:
 
     @property
     def checked_callers(self) -> list[str]:
-        """The services that the tests check as `callers`."""
+        """The callers whose recovery the tests can verify, whether described or newly drafted."""
         own = (name for name, one in self.description.callers.items() if not one.optional)
         return [*own, *(name for name, one in self.callers.items() if one.is_checked)]
 
     @property
     def with_lasting_files(self) -> set[str]:
-        """The services with a volume, or with files in a folder that they may write only later."""
+        """The services that have a volume, or a mounted folder with data that survives a restart.
+
+        That includes a folder to which they may only write later.
+        """
         places = (place.service for place in self.data_places if place.survives)
         return {*self.with_volumes, *places}
 
     @property
     def ways_in(self) -> list[str]:
-        """The checked services on which something listens, so that a write could begin there."""
+        """The callers that listen on a port, so that a test could write through them."""
         return [name for name in self.checked_callers if (self.ports or {}).get(name)]
 
     def queues(self) -> Iterator[tuple[str, SeenCluster]]:
-        """Yield each checked service that no other one can call, with each store that it uses."""
+        """Yield each worker, meaning a caller that listens on no port, with each store it uses."""
         for worker in self.checked_callers:
             is_server = worker in self.ways_in
             for cluster in () if is_server else self.known:
@@ -270,7 +281,10 @@ class SeenApplication:
         return next((one for one in self.stores if one.settings.nodes[0] in cluster.services), None)
 
     def failover_of(self, cluster: SeenCluster) -> FailoverMode | None:
-        """Return how a cluster is meant to replace its leader. A failed driver tells nothing."""
+        """Return how a store's cluster is meant to replace a failed leader, or None if unknown.
+
+        It is unknown if the store's driver has failed.
+        """
         tried = self.tried_store(cluster)
         if cluster.store is None or (tried and (tried.error or tried.candidates < 2)):
             return None
@@ -297,18 +311,18 @@ class SeenApplication:
         return [other for other in able if not callees.isdisjoint(other.services)]
 
     def is_coordinator(self, cluster: SeenCluster) -> bool:
-        """Return whether another store elects its leader in this one."""
+        """Return whether another store uses a cluster to elect its leader, as Patroni uses etcd."""
         return any(cluster in self.coordinators_of(other) for other in self.known)
 
     def with_callees(self, services: Iterable[str]) -> list[str]:
-        """Return these services, and all that they call, directly or not."""
+        """Return the given services, and all services that they call, directly or not."""
         reached = set(services)
         while further := {callee for caller, callee in self.calls if caller in reached} - reached:
             reached |= further
         return sorted(reached)
 
     def nodes_of(self, services: Collection[str]) -> list[str]:
-        """Return the nodes of these services."""
+        """Return the nodes of the given services, with one for each container of a service."""
         return sorted(node for node in self.nodes if service_of(node) in services)
 
     def messages_within(self, cluster: SeenCluster) -> list[CapturedMessage]:
@@ -317,7 +331,7 @@ class SeenApplication:
         return [message for message in self.messages if services >= set(link_ends(message.link))]
 
     def only_gossips(self, cluster: SeenCluster) -> bool:
-        """Return whether a cluster keeps sending datagrams, and nothing else."""
+        """Return whether a cluster's nodes keep sending each other UDP datagrams, but no TCP."""
         messages = self.messages_within(cluster)
         times_on_tcp = [message.at for message in messages if message.udp_port is None]
         has_datagrams = len(times_on_tcp) < len(messages)
@@ -325,7 +339,7 @@ class SeenApplication:
         return has_datagrams and span_s < ROUTINE_S
 
     def stores_objects(self, cluster: SeenCluster) -> bool:
-        """Return whether the uploads of the workload go to a cluster."""
+        """Return whether the workload's S3 uploads are stored by the given cluster."""
         if cluster.store is not None and cluster.store.s3_keys is None:
             return False
         behind = {callee for caller, callee in self.calls if caller in self.s3}
@@ -340,7 +354,10 @@ def calls_in(links: Iterable[str]) -> list[tuple[str, str]]:
 def find_balancer(
     candidates: Collection[str], links: Mapping[str, str], images: Mapping[str, str]
 ) -> str | None:
-    """Return a candidate that sends HTTP to other software, which never calls it back."""
+    """Return the service among `candidates` that acts as an HTTP load balancer, or None.
+
+    That is one that sends HTTP to a service with another image, which never calls it back.
+    """
     calls = calls_in(links)
     for link, wire in sorted(links.items()):
         caller, callee = link_ends(link)
@@ -351,7 +368,10 @@ def find_balancer(
 
 
 def known_clusters(matches: Mapping[str, RoleMatch], links: Iterable[str]) -> list[SeenCluster]:
-    """Group the services of each store by who talks to whom: a cache is no replica of a queue."""
+    """Group the services that run the same kind of store into clusters, by who calls whom.
+
+    Two servers that never talk, such as a cache and a queue, are separate clusters.
+    """
     calls = [
         (caller, callee)
         for caller, callee in calls_in(links)
@@ -367,7 +387,7 @@ def known_clusters(matches: Mapping[str, RoleMatch], links: Iterable[str]) -> li
 def connected_sets(
     services: Iterable[str], calls: Iterable[tuple[str, str]]
 ) -> list[tuple[str, ...]]:
-    """Split services into the sets that these calls connect."""
+    """Split services into connected groups, given the pairs of a caller and its callee."""
     set_of = {service: {service} for service in services}
     for caller, callee in calls:
         joined = set_of[caller] | set_of[callee]

@@ -23,14 +23,13 @@ from straybit.targets.compose.network.traffic import link_ends
 
 
 class MayWriteError(Exception):
-    """Raised when a GET has caused something other than reads."""
+    """Raised when an HTTP GET has made a service send its store something other than reads."""
 
 
 class StoreUse:
-    """Collects the kinds of request that each service can be required to send to its stores.
+    """Finds out which kinds of request each service reliably sends to its stores.
 
-    A store goes by its first node. A store goes by its first node.
-
+    Drafted tests can then require those after a fault. A store goes by the name of its first node.
     Methods raise BackendError and ProxyError.
     """
 
@@ -54,7 +53,7 @@ class StoreUse:
         self._busy: set[str] = set()
 
     def record(self) -> None:
-        """Start recording the links of these services that were unused so far."""
+        """Start recording traffic on the callers' links that have not been recorded so far."""
         for link, proxy in self._links.server.proxies().items():
             if link_ends(link)[0] in self._names and not proxy.toxics:
                 self._links.observe(link)
@@ -64,7 +63,7 @@ class StoreUse:
         return [store for store, way in self._ways.items() if self._neighbours.may_call(name, way)]
 
     def behind(self, name: str) -> list[str]:
-        """Return a service, and those to which it may pass a request on."""
+        """Return a service, and the other callers to which it may pass a request on."""
         reached = [name]
         for one in reached:
             callees = self._neighbours.callees_of(one)
@@ -74,7 +73,10 @@ class StoreUse:
     def _common(
         self, name: str, store: str, periods: Sequence[Period], *, is_own: bool
     ) -> set[str]:
-        """Return the kinds of request from a service to a store that succeeded in each period."""
+        """Return the kinds of request, such as reads, that a service sent a store in every period.
+
+        Only requests that succeeded count.
+        """
         traffic = self._traffic
         log, caller = traffic.read(), traffic.node_of(name)
         proof = self._proofs[name] if is_own else RequestProof()
@@ -87,10 +89,11 @@ class StoreUse:
     # -- what the services send by themselves ------------------------------------------------------
 
     def watch(self, say: Callable[[str], None], *, silent: Collection[str]) -> None:
-        """Watch for two periods, and keep only the kinds of request that succeed in both.
+        """Find the kinds of request that services send to their stores without being asked.
 
-        The second one ends once it has had all the kinds of the first, and nobody may be late.
-        A library pings by itself, so that only counts as the effect of a check.
+        This watches for two periods, and keeps the kinds that succeed in both. The second ends
+        early once it has had all kinds of the first, and no service may be late. A client library
+        pings by itself, so a ping only counts if a probe has caused it.
         """
         self._kinds.clear()
         names = list(filter(self._stores_of, self._names))
@@ -130,7 +133,7 @@ class StoreUse:
     # -- what a check causes -----------------------------------------------------------------------
 
     def try_health(self, name: str, health: ContainerHealth) -> None:
-        """Add the kinds of request that a service sends because its health is checked."""
+        """Run a service's health check, and record the kinds of store request that it causes."""
         if not self.has_unreached_store(name):
             return
         health.failure_of(name)  # it may meet a connection that attaching has closed
@@ -143,7 +146,10 @@ class StoreUse:
         self.add_causes(name, periods, is_own=True)
 
     def add_causes(self, name: str, periods: Sequence[Period], *, is_own: bool = False) -> bool:
-        """Add the requests that checking a service has caused, and return whether any was new."""
+        """Record the kinds of store request that a probe of a service caused in all `periods`.
+
+        Return whether any of them was new.
+        """
         if not self._ways:
             return False
         LIVE.pause(max(0.0, periods[-1][1] + 1.5 * SETTLE_S - LIVE.now()))
@@ -160,19 +166,20 @@ class StoreUse:
         return self._kinds[name, store] <= {SUBSCRIBE, ANY}
 
     def has_unreached_store(self, name: str) -> bool:
-        """Return whether a service, or one behind it, has a store that no check reaches yet."""
+        """Return whether a service, or one that it calls, has a store that no probe reaches yet."""
         pairs = ((other, store) for other in self.behind(name) for store in self._stores_of(other))
         return any(self._is_unreached(*pair) for pair in pairs)
 
     def can_see_writes(self, name: str) -> bool:
-        """Return whether a service's pages can be tried in place, since their writes would show.
+        """Return whether straybit would notice if a GET to a service wrote to the user's store.
 
-        Among the requests of a busy service, nobody can tell those of a GET.
+        Only then are its web pages tried in place. Among the requests of a busy service, those that
+        a GET has caused cannot be told apart.
         """
         return self.has_unreached_store(name) and self._busy.isdisjoint(self.behind(name))
 
     def require_reads(self, name: str, page: Page, since: float) -> None:
-        """Raise MayWriteError if the GET that has just ended has caused anything but reads."""
+        """Raise MayWriteError if an HTTP GET has just caused any store request but a read."""
         LIVE.pause(1.5 * SETTLE_S)
         log = self._traffic.read()
         callers = map(self._traffic.node_of, self.behind(name))
@@ -196,7 +203,10 @@ class StoreUse:
         )
 
     def requests_of(self, name: str) -> dict[str, tuple[str, ...]]:
-        """Return a service's kinds of request by store, without those that another implies."""
+        """Return the kinds of request, such as reads, that a service sends to each of its stores.
+
+        A kind that another one implies is left out.
+        """
         requests = {}
         for store in self._ways:
             kinds = self._kinds[name, store]
@@ -208,5 +218,5 @@ class StoreUse:
         return requests
 
     def unchecked_stores(self, name: str) -> tuple[str, ...]:
-        """Return the stores that a service may use, and that no check has made it use."""
+        """Return the stores that a service may use, but that no probe has made it use."""
         return tuple(store for store in self._stores_of(name) if not self._kinds[name, store])

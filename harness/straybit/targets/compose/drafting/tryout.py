@@ -32,7 +32,10 @@ Errors = dict[str, str]
 
 
 class CommandTryout:
-    """Runs the commands of known nodes. Where the description has its own, it takes those."""
+    """Tries the shell commands for the nodes of known stores, before they go into a draft.
+
+    Where the description has the user's own commands, it runs those instead.
+    """
 
     def __init__(
         self, services: ComposeServices, nodes: Mapping[str, KnownNode], description: Description
@@ -47,7 +50,7 @@ class CommandTryout:
         """For each container, a newly written id that its `read` has printed."""
 
     def results(self) -> dict[str, dict[str, TriedCommand]]:
-        """Return the commands that were tried, by key and service."""
+        """Return each command tried for a draft with its error, by description key and service."""
         results: dict[str, dict[str, TriedCommand]] = {}
         for key, errors in self._errors.items():
             by_service = results[key] = {}
@@ -62,7 +65,10 @@ class CommandTryout:
     # -- data --------------------------------------------------------------------------------------
 
     def try_data(self) -> None:
-        """Write ids with the user's commands until every node shows one. Followers may refuse."""
+        """Run the `write` and `read` commands until every node shows a newly written id.
+
+        Nodes that are not the leader may refuse the writes.
+        """
         writes = self._runnable("write")
         reads = self._runnable("read")
 
@@ -88,16 +94,16 @@ class CommandTryout:
 
     @property
     def has_traffic(self) -> bool:
-        """Whether `send_traffic` has anything to run."""
+        """Whether there is any `traffic` command that can exercise the application."""
         return bool(self._runnable("traffic"))
 
     def send_traffic(self) -> None:
-        """Run each `traffic` once."""
+        """Run each `traffic` command once, to exercise the application."""
         commands = self._runnable("traffic")
         self._errors["traffic"] = self._on_each(partial(self._run, "traffic"), commands)
 
     def try_cluster(self, cluster: SeenCluster) -> None:
-        """Try the commands that may depend on the size of a cluster, or on its health."""
+        """Try the `healthy` and `state` commands on a cluster's nodes, once its size is known."""
         names = [name for name in self._nodes if service_of(name) in cluster.services]
         roles = [self._nodes[name].match.role for name in names]
         keepers = sum(bool(role.files) for role in roles)
@@ -145,7 +151,7 @@ class CommandTryout:
 
 
 def _retry(attempt: Callable[[], Errors]) -> Errors:
-    """Repeat an attempt until nothing fails or the time is up, and return the last errors."""
+    """Repeat a try of some commands until none fails or time is up; return the last errors."""
     errors: Errors = {}
 
     def run() -> Iterable[str]:

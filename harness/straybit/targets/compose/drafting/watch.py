@@ -75,12 +75,10 @@ TRAFFIC_INTERVAL_S = 0.5
 def watch_application(
     application: Application, say: Say, *, in_place: bool, may_pause: bool = False
 ) -> SeenApplication:
-    """Watch a copy of an application, or with `in_place` itself, and return what was seen.
+    """Watch a running application without any fault, and return what a draft needs to know.
 
-    Raises BackendError, ProxyError and TargetError. Raises BackendError, ProxyError and
-    TargetError.
-
-    With `copy: false` in its description, that is always `in_place`.
+    This watches a copy, unless `in_place` is true or the description has `copy: false`. Raises
+    BackendError, ProxyError and TargetError.
     """
     overrides = Description(copy=not in_place, may_pause=may_pause)
     description = read_description(application, overrides, say)
@@ -130,7 +128,7 @@ def watch_application(
 
 
 def _require_agreement(application: Application) -> None:
-    """Refuse --in-place if the drafted tests would run on a copy all the same."""
+    """Refuse `init --in-place` if the existing description would run the tests on a copy."""
     has_key = "copy" in (application.model.get(KEY) or ())
     is_decided = has_key or application.description_file is not None
     if is_decided and description_as_written(application.model).copy:
@@ -138,9 +136,9 @@ def _require_agreement(application: Application) -> None:
 
 
 def _with_files(seen: SeenApplication, application: Application) -> SeenApplication:
-    """Return `seen` with the backups and images that the compose files name.
+    """Add the backups and images that the compose files name to the findings of `init`.
 
-    This runs none of their commands.
+    This runs none of the backup commands.
     """
     model = application.model
     backed_up = list((model.get(KEY) or {}).get("backups") or ())
@@ -203,7 +201,10 @@ class _Watch:
         return services.copy.start_s
 
     def _try_nodes(self) -> set[str]:
-        """Find the nodes of known stores, and write to them. Return any that began meanwhile."""
+        """Find the nodes of known stores, and write to them.
+
+        Return the nodes whose server has only started in the meantime.
+        """
         began = LIVE.now()
         nodes = recognise_nodes(self._services)
         servers = self._servers()
@@ -264,9 +265,10 @@ class _Watch:
         return self._with_data(seen)
 
     def _with_data(self, seen: SeenApplication) -> SeenApplication:
-        """Return `seen` with the application's places of data, and its stores' unmounted folders.
+        """Add to the findings of `init` where the data is kept, and which folders lack a volume.
 
-        The survey replaces no container of a store, so those are listed meanwhile.
+        The search for data replaces no container of a store, so the stores' folders are listed in
+        parallel.
         """
         services = self._services
         stores = sorted(filter(services.known_store, services.names))
@@ -309,9 +311,9 @@ class _Watch:
             self._say("Running your own `traffic`, to see its messages.")
 
     def _watch_traffic(self, *, since: float) -> None:
-        """Send traffic and watch the links for a few seconds.
+        """Run the `traffic` commands, and let the proxies record the links for a few seconds.
 
-        The proxies have recorded all along, so the time of the tryouts counts.
+        They have recorded since attaching, so the time spent on trying commands counts, too.
         """
         nodes = Counter(
             store.name for store in map(self._services.known_store, self._services.names) if store
@@ -345,9 +347,9 @@ class _Watch:
     # -- drivers -----------------------------------------------------------------------------------
 
     def _await_stores(self) -> None:
-        """Try each store's driver until its nodes show new data.
+        """Write with each store's driver until all its nodes show the new data.
 
-        Only nodes that have found each other show who belongs together.
+        Nodes must have found each other before their traffic shows which of them belong together.
         """
         by_kind = defaultdict(list)
         for service in driven_services(self._matches, self._matches) if self._drafts_stores else ():
@@ -367,9 +369,9 @@ class _Watch:
     # -- the other services ------------------------------------------------------------------------
 
     def _with_callers(self, seen: SeenApplication, neighbours: Neighbours) -> SeenApplication:
-        """Return `seen` with the services that are not nodes tried as `callers`.
+        """Add to the findings of `init` how to probe each service that is not a cluster's node.
 
-        A service with the user's commands is a node, unless it uses a store.
+        A service for which the user has written commands is a node, unless it uses a store.
         """
         description = self._description
         working = [store for store in seen.stores if not store.error]
@@ -421,7 +423,7 @@ class _Watch:
         return tried
 
     def _find_s3(self) -> dict[str, S3Settings]:
-        """Return the balancer if there is one, or else all services that answer like S3."""
+        """Return the services that answer like S3, or only their load balancer if there is one."""
         ask_quietly = partial(self._ask_ports, lambda _: None)
         if any(match.store.s3_keys is not None for match in self._matches.values()):
             LIVE.wait_until(lambda: bool(ask_quietly()), START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)

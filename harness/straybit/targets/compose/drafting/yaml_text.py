@@ -23,19 +23,19 @@ def scalar(value: str | int) -> str:
 
 
 def sequence(names: Iterable[str | int]) -> str:
-    """Return a list on one line."""
+    """Format values as a YAML list on one line."""
     return f"[{', '.join(map(scalar, names))}]"
 
 
 def comment(text: str, *, indent: str = "") -> Iterator[str]:
-    """Yield the lines of a comment. It may quote an error, so its secrets are masked."""
+    """Yield a text as the lines of a YAML comment. It may quote an error, so secrets are masked."""
     printable = "".join(char if char.isprintable() else " " for char in gate.mask_known(text))
     for line in textwrap.wrap(printable, COMMENT_WIDTH):
         yield f"{indent}# {line}"
 
 
 def script_lines(name: str, script: str) -> Iterator[str]:
-    """Yield an indented key, with a script as its value."""
+    """Yield the YAML lines of an indented key whose value is a multi-line shell script."""
     yield f"  {scalar(name)}: |-"
     yield from (f"    {line}" for line in escaped_lines(script))
 
