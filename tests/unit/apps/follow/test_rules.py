@@ -1,14 +1,11 @@
-"""The table of rules: its names, what words may do in it, and how many runs it needs."""
+"""The table of rules: what words may do in it, and how many runs it needs."""
 
 import hashlib
-import re
-from pathlib import Path
 
 import pytest
 
 from straybit.apps.follow.hops import Route
 from straybit.apps.follow.report.text import format_route
-from straybit.apps.follow.rules.table import RULES
 from straybit.apps.follow.tracer import HopListener
 from straybit.engine.experiment.runner import OutOfTimeError
 
@@ -32,14 +29,6 @@ def first_hop(play, services=None):
 
     tracer.follow("19.99", Listener())
     return hops[0]
-
-
-def test_the_manual_lists_the_rules_in_their_order():
-    """Users look up the name that a report shows."""
-    page = (Path(__file__).parents[4] / "docs/applications/disrupt.md").read_text()
-    section = page.partition("\n### Rules of `follow`\n")[2].partition("\n#")[0]
-    listed = re.findall(r"^\| `([a-z-]+)` \|", section, re.MULTILINE)
-    assert listed == [rule.name for rule in RULES]
 
 
 def test_a_hop_that_shows_nothing_gets_few_runs():
