@@ -32,7 +32,10 @@ _BRACE_ADVICE = (
 
 @dataclass(frozen=True)
 class FileReader:
-    """Runs compose commands that only read `files`. `what` is the prefix of an error."""
+    """Runs `docker compose` commands that only read the compose `files`.
+
+    `what` is the prefix of its error messages.
+    """
 
     options: Sequence[str]
     files: Sequence[Path]
@@ -41,7 +44,7 @@ class FileReader:
     def __call__(
         self, *arguments: str, env: Mapping[str, str] = {}, stdin: IO[bytes] | None = None
     ) -> str:
-        """Run a compose command on the files, and return its output.
+        """Run a read-only `docker compose` command, and return its output.
 
         `env` has more environment variables. Raises EngineError.
         """
@@ -58,7 +61,10 @@ class FileReader:
 def ask_about_model(
     model: Model, *arguments: str, what: str = "", budget_s: float = COMPOSE_TIMEOUT_S
 ) -> str:
-    """Return the output of a compose command on a model instead of files. Raises EngineError."""
+    """Run `docker compose` on a configuration in memory instead of files, and return its output.
+
+    Raises EngineError.
+    """
     with TemporaryFile() as file:
         file.write(json.dumps(model).encode())
         file.seek(0)

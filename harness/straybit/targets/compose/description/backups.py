@@ -18,11 +18,12 @@ Commands = str | dict[str, str]
 
 
 class BackupSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The commands that back up some data, and restore it. Their services may have a profile.
+    """The user's commands that back up and restore some data, from `backups` in the description.
 
-    `restore_files` runs while the nodes are stopped, and `restore` once they have started.
-    `folder` has the places of the backups and of any archive, which outlast a disaster.
-    The commands of the services in `keep_entrypoint` are arguments for their entry points.
+    `restore_files` runs while the nodes are stopped, and `restore` once they have started. `folder`
+    has the paths of the backups and of any archive, which survive when a test destroys the data.
+    The commands' services may have a compose profile. For the services in `keep_entrypoint`, the
+    commands are arguments for their entry points.
     """
 
     backup: Commands = ""
@@ -36,14 +37,14 @@ class BackupSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def folders(self) -> list[str]:
-        """The paths of `folder`. The first is where the backup goes."""
+        """The container paths that hold backups. The first is where a new backup goes."""
         paths = [self.folder] if isinstance(self.folder, str) else self.folder
         return [path.rstrip("/") for path in paths if path]
 
     def commands(
         self, leader: str, groups: Mapping[str, Sequence[str]]
     ) -> dict[str, dict[str, str]]:
-        """Return each service's command for `backup`, `restore_files` and `restore`."""
+        """Return the user's `backup`, `restore_files` and `restore` commands, each by service."""
         written = {
             "backup": self.backup,
             "restore_files": self.restore_files,
@@ -67,7 +68,10 @@ def _by_service(
 def find_mistakes(
     backups: Mapping[str, BackupSettings], names: Collection[str]
 ) -> Iterator[DescriptionError]:
-    """Yield an error for each entry that cannot work. `names` are the services and groups."""
+    """Yield an error for each entry of the description's `backups` that cannot work.
+
+    `names` are the services and groups.
+    """
     for name, settings in backups.items():
         path = ["backups", name]
         for problem in _find_problems(name, settings, list(names)):

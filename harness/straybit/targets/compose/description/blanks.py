@@ -17,7 +17,7 @@ BLANK_SECRETS = {name: name.upper() for name in SECRETS}
 
 
 def find_blanks(as_written: Description) -> Iterator[tuple[str, str]]:
-    """Yield the owner of each placeholder left by `straybit init`, and a line about it.
+    """Yield each blank that is left in a drafted description: its owner, and a message about it.
 
     The owner is a service, a group or a store.
     """
@@ -35,7 +35,7 @@ def find_blanks(as_written: Description) -> Iterator[tuple[str, str]]:
 
 
 def find_untested(as_written: Description, groups: Mapping[str, Collection[str]]) -> dict[str, str]:
-    """Return a line about the first placeholder of each service that still has one."""
+    """Return a message for each service whose part of the description still has a blank."""
     untested: dict[str, str] = {}
     for name, line in find_blanks(as_written):
         for service in groups.get(name, [name]):
@@ -44,7 +44,7 @@ def find_untested(as_written: Description, groups: Mapping[str, Collection[str]]
 
 
 def without_services(description: Description, services: Collection[str]) -> Description:
-    """Return a description in which these services have no commands, driver or S3."""
+    """Return a description without any commands, driver or S3 settings for the given services."""
     by_key: dict[str, Mapping[str, Any]] = {**description.commands, "s3": description.s3}
     changes = {
         key: {service: value for service, value in values.items() if service not in services}
@@ -63,7 +63,10 @@ def without_services(description: Description, services: Collection[str]) -> Des
 
 
 def is_worth_starting(rest: Description) -> bool:
-    """Return whether a description can still show damage without its untested services."""
+    """Return whether tests could still detect harm with what is left of a description.
+
+    `rest` lacks the services that are not tested because they still have blanks.
+    """
     has_pairs = bool(rest.write) == bool(rest.read) and bool(rest.put) == bool(rest.get)
     can_see = rest.has_store or bool(rest.state or rest.callers)
     return has_pairs and rest.traffic != BLANK_COMMAND and can_see

@@ -30,9 +30,9 @@ _LOCALHOST = "localhost"
 
 @dataclass(frozen=True)
 class Page:
-    """A page that a GET asks a service for.
+    """A web page that a probe requests from a service with GET: a port, a path and a host name.
 
-    `host` is the name that the request sends, and not where it goes.
+    `host` is only sent in the request, and does not decide where it goes.
     """
 
     port: int
@@ -57,10 +57,11 @@ class Page:
 
 
 class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A service of the application, which must run and pass any `healthy` or `healthcheck`.
+    """The description's settings for one caller, which say how to tell that the service works.
 
-    It must also listen on its `ports`, and answer each page of `get` as it did before.
-    Each store must answer its kinds of `requests`. An `optional` service only gets warnings.
+    It must run, pass any `healthy` or `healthcheck`, listen on its `ports`, and answer each web
+    page of `get` as it did before. Each store must answer the kinds of request in `requests`. An
+    `optional` service only gets warnings.
     """
 
     requests: dict[str, tuple[str, ...]] = {}
@@ -70,7 +71,7 @@ class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def pages(self) -> list[Page]:
-        """The pages of `get`. Raises ValueError."""
+        """The web pages that a caller must serve, parsed from `get`. Raises ValueError."""
         texts = [self.get] if isinstance(self.get, str) else self.get
         return [Page.parse(text) for text in texts if text]
 
@@ -78,7 +79,7 @@ class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def find_mistakes(
     callers: Mapping[str, CallerSettings], stores: Collection[str]
 ) -> Iterator[DescriptionError]:
-    """Yield an error for each caller that could not be checked."""
+    """Yield an error for each entry of the description's `callers` that cannot work."""
     for name, caller in callers.items():
         path = ["callers", name]
         for problem in _find_problems(caller, list(stores)):

@@ -48,9 +48,10 @@ def find_unreadable_command(text: str) -> str:
 
 
 def why_unusable(command: str, key: str, written: Scalar | None) -> str:
-    """Return the rest of a sentence about a command that cannot run as typed, or an empty string.
+    """Return why a command in a YAML file would not run as the user typed it, or "".
 
-    `key` is the last one of its path, and `written` is its spelling, if that is known.
+    The result continues a sentence that names the command. `key` is its YAML key, and `written` is
+    its spelling in the file, if that is known.
     """
     if _FOR_CMD.search(command):
         return _CMD_ADVICE
@@ -69,9 +70,9 @@ def _describe_block(key: str) -> str:
 
 
 def _list_entries(text: str) -> Iterator[tuple[int, list[str], Sequence[str]]]:
-    """Yield the line number, keys and lines of each entry that has a value on its first line.
+    """Yield the line number, key path and lines of each YAML entry with a value on its first line.
 
-    The text may be invalid, so an entry ends only at a key that is not indented further.
+    The text may be invalid YAML, so an entry ends only at a key that is not indented further.
     """
     lines = text.split("\n")
     entries = {
@@ -108,7 +109,7 @@ def _has_open_quote(command: str) -> bool:
 
 
 def _needs_line_breaks(written: Scalar) -> bool:
-    """Return whether YAML has joined lines that a shell must get apart.
+    """Return whether YAML has folded into one line what should be separate lines of a script.
 
     Folding one long command is fine, so this needs a backslash, or the start of another command.
     """

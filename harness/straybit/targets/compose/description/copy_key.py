@@ -15,7 +15,10 @@ _WRITE_KEY = re.compile(r"""(?s)x-straybit.*\b(write|visits)["']?\s*:""")
 
 
 def asks_for_copy(file: Path) -> bool:
-    """Return whether a description certainly runs on a copy. Only compose reads variables."""
+    """Return whether a description file certainly asks for a copy, without running compose.
+
+    A value that depends on a variable is not certain, since only compose resolves those.
+    """
     try:
         compose_files = described_files(file) or [file]
         files = {file, *compose_files, *filter(None, [default_override(compose_files[0])])}
@@ -32,7 +35,10 @@ def _allows_copy(content: Model) -> bool:
 
 
 def may_have_writes(file: Path) -> bool:
-    """Return whether a description or its compose files may have `write` or `visits`."""
+    """Return whether a description may have commands or recorded requests that write data.
+
+    Those are the keys `write` and `visits`, which may also be in its compose files.
+    """
     try:
         content = YAML(typ="base").load(read_text(file))
         described = content.get("x-straybit") or {}

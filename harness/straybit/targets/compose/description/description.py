@@ -64,14 +64,17 @@ class S3Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class TlsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The paths of a server's PEM files in its container. Without them, a throwaway is used."""
+    """The paths of a TLS server's certificate and key in its container, for straybit's proxy.
+
+    Without them, the proxy uses a throwaway certificate.
+    """
 
     certificate: str = ""
     key: str = ""
 
 
 class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The settings in `x-straybit`: commands and patterns, most of them by service.
+    """An application's description, parsed from `x-straybit`: the user's commands and settings.
 
     `reset` has commands that prepare each run of the test.
     `state` has commands that print the data stored by the test.
@@ -146,12 +149,12 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def keeps_data_s(self) -> float | None:
-        """`keeps_data_for` in seconds. Raises ValueError."""
+        """The age in seconds from which written data may expire, or None. Raises ValueError."""
         return None if self.keeps_data_for is None else parse_duration(str(self.keeps_data_for))
 
     @property
     def commands(self) -> dict[str, Mapping[str, str]]:
-        """The commands that run in containers, by their key."""
+        """The user's commands for containers, by key (such as `read`) and then by service."""
         return {
             "prepare": {VISITOR: self.prepare} if isinstance(self.prepare, str) else self.prepare,
             "healthy": self.healthy,
@@ -168,18 +171,21 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def visit_files(self) -> list[tuple[str, str]]:
-        """The node that stands for each visit, such as `visitor/upload`, with its file."""
+        """The file of each recorded browser visit, with the node name that stands for it.
+
+        An example of such a name is `visitor/upload`.
+        """
         names = [self.visits] if isinstance(self.visits, str) else self.visits
         return [(name_visit(name, is_alone=VISITOR not in self.write), name) for name in names]
 
     @property
     def driven(self) -> dict[str, StoreSettings]:
-        """The store of each service that has a driver."""
+        """The settings of the store that each service runs, for the services that have a driver."""
         return {service: store for store in self.stores.values() for service in store.nodes}
 
     @property
     def replica_sets(self) -> list[Collection[str]]:
-        """The sets of services whose data is read by the same driver or command."""
+        """The sets of services that count as replicas, since one driver or command reads them."""
         sets: list[Collection[str]] = [store.nodes for store in self.stores.values()]
         for commands in (self.read, self.get, self.state):
             for command in set(commands.values()):
@@ -188,7 +194,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def described_services(self) -> set[str]:
-        """The services that the description names as stores, callers, or places of commands."""
+        """The services that the description mentions as stores, as callers, or with a command."""
         proxies = (store.proxies for store in self.stores.values())
         named = [*self.commands.values(), *self.groups.values(), *proxies]
         return set(self.driven).union(self.s3, self.callers, *named)
@@ -325,7 +331,10 @@ def _combine(model: Model, overrides: Description) -> Description:
 
 
 def _learn_secrets(description: Description) -> None:
-    """Learn the secrets in all commands, because a client may repeat its arguments in an error."""
+    """Register the secrets in a description's commands, so that reports mask them.
+
+    A client program may repeat its arguments in an error.
+    """
     commands = [description.traffic] if isinstance(description.traffic, str) else []
     for by_service in description.commands.values():
         commands += by_service.values()
@@ -340,7 +349,10 @@ def _learn_secrets(description: Description) -> None:
 
 
 def _by_service(values: Mapping[str, T], groups: Mapping[str, Sequence[str]]) -> dict[str, T]:
-    """Replace each group by its services. A service's own entry takes precedence."""
+    """Expand settings that are keyed by a group of services into settings for each service.
+
+    A service's own entry takes precedence.
+    """
     expanded = {}
     for name, value in values.items():
         for service in groups.get(name, [name]):
@@ -364,9 +376,9 @@ def describe_ignored(files: Sequence[Path]) -> Iterator[str]:
 
 
 def refuse_hosts(sources: Mapping[str, str], advice: str = "") -> None:
-    """Raise EngineError if there is any host in `sources`, since faults could damage it.
+    """Raise EngineError if the application uses an outside host whose data a fault could damage.
 
-    `sources` says where each host was found.
+    `sources` has those hosts, each with where it was found.
     """
     if not sources:
         return
@@ -378,7 +390,10 @@ def refuse_hosts(sources: Mapping[str, str], advice: str = "") -> None:
 
 
 def description_as_written(model: Model) -> Description:
-    """Return the description in a compose file, still with its groups. Raises TargetError."""
+    """Parse the description in a compose configuration, without expanding groups of services.
+
+    Raises TargetError.
+    """
     # Compose escapes each dollar sign as `$$` in its output, so undo that.
     unescaped = unescape_dollars(json.dumps(model.get(KEY) or {}))
     values = json.loads(unescaped)

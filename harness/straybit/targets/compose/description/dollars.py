@@ -47,7 +47,7 @@ _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
 
 @dataclass(frozen=True)
 class Variables:
-    """The variables that are known to have a value, and those known not to be set at all."""
+    """Which environment variables compose is known to have a value for, and which are not set."""
 
     with_values: Collection[str] = ()
     unset: Collection[str] = ()
@@ -58,11 +58,10 @@ LookUp = Callable[[Collection[str]], Variables]
 
 @dataclass(frozen=True)
 class SingleDollar:
-    """A mistake in a command: `variables` that have one dollar sign where they need two.
+    """A mistake in a description's command: `$NAME` where compose needs `$$NAME` to leave it alone.
 
-    `key` names the command, and `owner` its service or group.
-
-    `owner` is empty for a command that stands alone, such as the `traffic` of this machine.
+    `key` names the command, and `owner` its service or group. `owner` is empty for a command that
+    has none, such as a `traffic` that runs on this machine.
     """
 
     key: str
@@ -70,7 +69,10 @@ class SingleDollar:
     variables: tuple[str, ...]
 
     def describe(self, files: Sequence[Path]) -> str:
-        """Return the mistake and its remedy. The command itself may contain a password."""
+        """Return an error message that tells the user to write `$$` instead of `$` in a command.
+
+        It does not quote the command, which may contain a password.
+        """
         command = _name_command(self.key, self.owner)
         place = " or ".join(map(os.path.relpath, files))
         wrong = " and ".join(f"${name}" for name in self.variables)
@@ -86,7 +88,7 @@ class SingleDollar:
 
 @dataclass(frozen=True)
 class Command:
-    """A command as it was written, and the keys below x-straybit that lead to it."""
+    """A command of the description as the user wrote it, with the YAML keys that lead to it."""
 
     key: str
     owner: str
@@ -99,9 +101,10 @@ def _name_command(key: str, owner: str) -> str:
 
 
 def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> list[SingleDollar]:
-    """Find the variables with a single dollar sign in a model that is not interpolated.
+    """Find where a description's commands have `$NAME`, which compose replaces, for `$$NAME`.
 
-    The variables `with_values` are the user's own, unless the command lacks one of straybit's.
+    `source` is the compose configuration before variables are replaced. The variables in
+    `with_values` count as the user's own, unless the command lacks one of straybit's.
     """
     mistakes = []
     for command in _commands_in(source):
@@ -118,13 +121,16 @@ def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> lis
 
 
 def _other_variables_in(command: str) -> list[str]:
-    """Return the variables of a command that need a value, apart from straybit's own."""
+    """Return the user's own variables that a command uses without a default value."""
     names = dict.fromkeys(filter(None, map("".join, _NEEDING_VALUE.findall(command))))
     return [name for name in names if name not in VARIABLES]
 
 
 def _describe_unset(command: str, unset: Collection[str]) -> str:
-    """Return the rest of a sentence about a command's `unset` variables, or an empty string."""
+    """Return a complaint about the variables that a command uses and that are not set, or "".
+
+    The result continues a sentence that names the command.
+    """
     names = [name for name in _other_variables_in(command) if name in unset]
     if not names:
         return ""
@@ -150,7 +156,10 @@ def _is_surely_variable(name: str, command: str) -> bool:
 
 
 def look_up_variables(ask: FileReader, names: Collection[str]) -> Variables:
-    """Ask compose which of these variables are set. `ask` must name files."""
+    """Ask compose which of the given environment variables are set, and which have a value.
+
+    `ask` must name its compose files explicitly.
+    """
     probe = {_PROBE_KEY: {name: [f"${{{name}:+yes}}", f"${{{name}+yes}}"] for name in names}}
     with TemporaryFile() as file, suppress(EngineError, KeyError):
         file.write(json.dumps(probe).encode())
@@ -164,7 +173,10 @@ def look_up_variables(ask: FileReader, names: Collection[str]) -> Variables:
 
 
 def _commands_in(source: Model) -> Iterator[Command]:
-    """Yield each command outside `backups`. `description_in` refuses all other forms."""
+    """Yield each command of an unparsed description, except those under `backups`.
+
+    Malformed entries are skipped, since `description_in` refuses them.
+    """
     description = source.get(KEY)
     if not isinstance(description, dict):
         return
@@ -184,13 +196,19 @@ def _backup_commands_in(source: Model) -> Iterator[Command]:
 
 
 def _by_owner(value: object) -> list[tuple[str, str]]:
-    """Return the owner and text of each command in a value. A lone command has no owner."""
+    """Return the commands under one key of a description, each with its service or group.
+
+    For a single command without a service, that name is empty.
+    """
     by_owner = value if isinstance(value, dict) else {"": value}
     return [(owner, text) for owner, text in by_owner.items() if isinstance(text, str)]
 
 
 def read_source(ask: FileReader, *flags: str) -> Model:
-    """Return a model in which `VARIABLES` have not been replaced. Raises EngineError."""
+    """Read the compose configuration without replacing straybit's own variables, such as `$ID`.
+
+    Raises EngineError.
+    """
     words = ["config", *flags, "--format=json"]
     try:
         output = ask(*words, "--no-interpolate")
@@ -204,9 +222,10 @@ def read_source(ask: FileReader, *flags: str) -> Model:
 
 
 def refuse_mistakes(source: Model, files: Sequence[Path], look_up: LookUp) -> None:
-    """Raise TargetError for the commands in `source` that would not run as they were typed.
+    """Raise TargetError for each command of a description that would not run as it was typed.
 
-    Compose has merged `source` from `files`. `look_up` is only called if a variable matters.
+    `source` is what compose has merged from `files`, with no variable replaced. `look_up` is only
+    called if a variable matters.
     """
     doubtful = {name for mistake in find_single_dollars(source) for name in mistake.variables}
     for command in _commands_in(source):

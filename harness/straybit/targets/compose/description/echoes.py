@@ -31,7 +31,7 @@ _INDEX = re.compile(r"\[\d+\]")
 
 @dataclass(frozen=True, repr=False)
 class _PrivateValue:
-    """The part of a line that may have a password."""
+    """A value in a line of the user's compose or env files that may contain a password."""
 
     file: Path
     line: int
@@ -40,7 +40,7 @@ class _PrivateValue:
 
 
 def withhold_values(error: str, texts: Mapping[Path, str]) -> tuple[str, tuple[Path, int] | None]:
-    """Return an error as one line, with `***` for what it quotes from these files.
+    """Mask with `***` what a compose error quotes from the user's files, and make it one line.
 
     Also return the file and the line that it quotes most, if there is one.
     """
@@ -65,7 +65,7 @@ def withhold_values(error: str, texts: Mapping[Path, str]) -> tuple[str, tuple[P
 
 
 def _split_file(file: Path, text: str) -> tuple[list[str], list[_PrivateValue]]:
-    """Return the keys of a file, and its values that are not plain names."""
+    """Split a YAML or env file into its keys, and the values that may contain a password."""
     is_yaml = file.suffix in (".yaml", ".yml", ".json")
     keys, values = [], []
     for number, line in enumerate(text.split("\n"), start=1):
@@ -83,7 +83,7 @@ def _split_file(file: Path, text: str) -> tuple[list[str], list[_PrivateValue]]:
 def _find_quotations(
     chunks: Sequence[str], value: _PrivateValue, public: set[str]
 ) -> Iterator[int]:
-    """Yield the position of each chunk of an error that comes from a value."""
+    """Yield the index of each word of a compose error that quotes a possibly secret value."""
     private = set(value.words) - public
     for position, chunk in enumerate(chunks):
         words = _WORD.findall(_INDEX.sub("", chunk))
@@ -99,7 +99,10 @@ def _find_quotations(
 
 
 def _is_in_own_sentence(chunks: Sequence[str], position: int, value: _PrivateValue) -> bool:
-    """Return whether a word such as `file` is compose's own, although the value has it too."""
+    """Return whether a word in a compose error is compose's own prose, and not a quoted secret.
+
+    A word such as `file` may occur in both.
+    """
     chunk = chunks[position]
     if not _PROSE.fullmatch(chunk):
         return False

@@ -15,7 +15,7 @@ from straybit.targets.compose.description.links import settings_of
 
 
 def read_env_file(path: Path) -> list[tuple[str, str]]:
-    """Return the (name, value) pairs in a file, or an empty list if compose cannot read it."""
+    """Return the (name, value) pairs in an env file, or none if compose cannot read it."""
     return read_env_files([path])
 
 
@@ -36,9 +36,10 @@ def read_env_files(paths: Sequence[Path]) -> list[tuple[str, str]]:
 
 @lru_cache(maxsize=64)
 def _ask_for_values(versions: Sequence[tuple[str, int]]) -> Sequence[tuple[str, str]]:
-    """Ask compose for the variables in some env files, given as paths with their mtimes.
+    """Ask compose to parse env files, and return their variables.
 
-    Each file goes to a service of its own, whose environment then has the values.
+    `versions` has their paths, with their modification times for the cache. Each file goes to a
+    dummy service of its own, whose environment then has the values.
     """
     paths = [path for path, _ in versions]
     services = {

@@ -22,22 +22,22 @@ class DescriptionError(TargetError):
 
 
 def shown(name: str) -> str:
-    """Return a text for a message if it is a plain name or path, and otherwise a mask.
+    """Return a text from the user's files if an error message may quote it, or else a mask.
 
-    Any other text may be a URL or a command with a password.
+    Only a plain name or path is safe. Any other text may be a URL or a command with a password.
     """
     return gate.mask(name) if _NAME.fullmatch(name) else MASK
 
 
 def dotted(path: Sequence[str]) -> str:
-    """Join keys into a place for a message, such as `stores.db.port`."""
+    """Join nested YAML keys for an error message, as in `stores.db.port`."""
     return ".".join(map(shown, path))
 
 
 def unknown_key(
     place: str, path: Sequence[str], value: object, known: Collection[str]
 ) -> DescriptionError:
-    """Return the error for an unknown key, which is the last of `path` and has `value`."""
+    """Return the error for an unknown key in a description, which is the last one of `path`."""
     key = path[-1]
     if value is None:  # in braces, YAML makes such a key of the rest of a password with a comma
         message = f"{place} has a word that is none of its keys: {', '.join(known)}."

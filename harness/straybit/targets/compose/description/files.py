@@ -30,12 +30,12 @@ def _compose_setting(name: str) -> str:
 
 
 def files_read(files: Sequence[str]) -> list[Path]:
-    """Return the files that compose reads if it is given `files`, which may be empty."""
+    """Return the compose files that compose reads when given `files`, or its defaults if none."""
     return named_files(files) or [path.resolve() for path in default_files()]
 
 
 def named_files(files: Sequence[str]) -> list[Path]:
-    """Return `files`, or else the files in COMPOSE_FILE."""
+    """Return the compose files that the user has named: `files`, or else those in COMPOSE_FILE."""
     separator = _compose_setting("COMPOSE_PATH_SEPARATOR") or os.pathsep
     names = files or _compose_setting("COMPOSE_FILE").split(separator)
     return [Path(name).resolve() for name in names if name]
@@ -65,9 +65,10 @@ def described_files(description: Path) -> list[Path]:
 
 
 def locate_described(description: Path, value: object) -> list[Path]:
-    """Return the paths in the `value` of x-straybit-for, which has one name or a list.
+    """Return the compose files that a description file names under `x-straybit-for`.
 
-    As for compose, a default override need not exist: projects often keep it out of git.
+    `value` is one name or a list. As for compose, a default override file need not exist: projects
+    often keep it out of git.
     """
     names = value if isinstance(value, list) and value else [value]
     folder = description.resolve().parent
@@ -83,16 +84,17 @@ def without_override(files: Sequence[Path]) -> list[Path]:
 
 
 def default_env_files(main: Path | None) -> list[list[Path]]:
-    """Return the groups of env files in which compose may look up the variables of `main`."""
+    """Return the lists of env files, such as `.env`, that compose may read for a compose file."""
     named = [Path(name) for name in os.environ.get("COMPOSE_ENV_FILES", "").split(",") if name]
     folders = dict.fromkeys([Path.cwd(), main.parent if main else Path.cwd()])
     return [named, *([folder / ".env"] for folder in folders)]
 
 
 def implied_env_files(main: Path | None) -> list[Path]:
-    """Return the env files to name with `main`, so that it reads as it does through COMPOSE_FILE.
+    """Return the env files that compose needs when `main` is named by `--file`, not COMPOSE_FILE.
 
-    Compose then also reads `.env` in the current folder, but not if `--file` names another folder.
+    With COMPOSE_FILE, compose also reads `.env` in the current folder. It does not if `--file`
+    names a file in another folder.
     """
     here = Path.cwd() / ".env"
     is_default = main in named_files([])[:1] and not os.environ.get("COMPOSE_ENV_FILES")
@@ -102,7 +104,7 @@ def implied_env_files(main: Path | None) -> list[Path]:
 
 
 def default_override(main: Path) -> Path | None:
-    """Return the file that `docker compose up` reads after `main`, unless files are named."""
+    """Return the override file that compose reads by default after the file `main`, if any."""
     return next(filter(Path.is_file, _possible_overrides(main)), None)
 
 
@@ -113,7 +115,7 @@ def _possible_overrides(main: Path) -> list[Path]:
 
 
 def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
-    """Describe each place where `docker compose config` drops the top-level extension `key`.
+    """Describe each place in the compose files where compose ignores an `x-` key like `key`.
 
     It does so in included files, and where the key is indented under another one.
     """
@@ -128,7 +130,7 @@ def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
 
 
 def with_referenced(files: Sequence[Path]) -> list[Path]:
-    """Return these files, and those that they seem to include or extend."""
+    """Return the given compose files, and those that they seem to include or extend."""
     found = list(files)
     for path in found:
         text = read_without_comments(path)
@@ -140,7 +142,7 @@ def with_referenced(files: Sequence[Path]) -> list[Path]:
 
 
 def may_have_key(key: str, path: Path) -> bool:
-    """Return whether a file seems to have this key at any level. Only compose can be sure."""
+    """Return whether a YAML file seems to have a key at any level, judging by its text alone."""
     pattern = re.compile(rf"(?<![\w-]){re.escape(key)}[\"']?\s*:")
     return bool(pattern.search(read_without_comments(path)))
 

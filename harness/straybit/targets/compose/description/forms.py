@@ -20,14 +20,14 @@ _WHOLE_NUMBER = re.compile(r"[-+]?[0-9]{1,18}")
 
 
 def field_types(record: type[msgspec.Struct]) -> dict[str, Any]:
-    """Return the type of each field."""
+    """Return the annotated type of each field of a msgspec struct."""
     return {field.name: field.type for field in msgspec.structs.fields(record)}
 
 
 def as_meant(value: object, annotation: object, path: Sequence[str]) -> object:
-    """Convert a value to its type's spelling, such as `yes` to True, or return it unchanged.
+    """Convert a value from a description to its declared type, such as `yes` to True, if possible.
 
-    Raises DescriptionError for a mistake in a record inside it.
+    Otherwise, return it unchanged. Raises DescriptionError for a mistake in a mapping inside it.
     """
     options = list(_options_of(annotation))
     if isinstance(value, dict):
@@ -63,9 +63,10 @@ def _mapping_as_meant(
 def fields_as_meant(
     values: dict[str, object], record: type[msgspec.Struct], path: Sequence[str]
 ) -> dict[str, object]:
-    """Return a record's values, each converted by `as_meant`. A whole number may stand for a text.
+    """Convert the values of a description's section to the types of a struct's fields.
 
-    Raises DescriptionError for an unknown key, and for a value that its type does not allow.
+    A whole number may stand for a string. Raises DescriptionError for an unknown key, and for a
+    value that its type does not allow.
     """
     types = field_types(record)
     fields: dict[str, object] = {}
@@ -89,7 +90,7 @@ def _require_valid(value: object, annotation: object, path: Sequence[str]) -> No
 
 
 def describe_values(annotation: object) -> str:
-    """Return all that a type allows, such as `default, majority or a whole number from 0`."""
+    """Describe the values that a type allows, like `default, majority or a whole number from 0`."""
     *others, last = (word for option in _options_of(annotation) for word in _words_for(option))
     return f"{', '.join(others)} or {last}" if others else last
 

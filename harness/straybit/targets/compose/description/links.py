@@ -112,7 +112,7 @@ def published_ports(service: Model) -> list[int]:
 
 
 def settings_of(service: Model) -> dict[str, str]:
-    """Return the variables of a service, and its command under the empty name."""
+    """Return a compose service's environment variables, plus its command under the key ""."""
     words = " ".join(
         map(str, (*(service.get("entrypoint") or ()), *(service.get("command") or ())))
     )
@@ -123,7 +123,10 @@ def settings_of(service: Model) -> dict[str, str]:
 
 
 def outside_hosts(model: Model) -> dict[str, str]:
-    """Return the hosts that settings name and that are no services, each with the setting."""
+    """Return the outside hosts that the services' variables and commands name.
+
+    Each comes with a phrase that says which setting names it.
+    """
     found: dict[str, str] = {}
     inside = {"localhost", "127.0.0.1", "0.0.0.0", "::1", "::"}
     for name, service in model["services"].items():
@@ -141,7 +144,10 @@ def outside_hosts(model: Model) -> dict[str, str]:
 
 
 def callees_first(links: Collection[ComposeLink]) -> list[str]:
-    """Return the services of these links, each after those that it calls, unless they call it."""
+    """Sort the services of some links so that each comes after the services that it calls.
+
+    Services that call each other are in any order.
+    """
     ordered: list[str] = []
     visited: set[str] = set()
 

@@ -27,7 +27,10 @@ _ESCAPED_DOLLAR = "\0"
 
 
 def find_changed_logins(model: Model, source: Source) -> Iterator[str]:
-    """Yield a warning for each login that YAML or compose changes, without quoting it."""
+    """Yield a warning for each credential in a description that YAML or compose would alter.
+
+    The warning does not quote the credential.
+    """
     for section, name, settings in _entries_with_logins(model):
         for key in filter(settings.__contains__, _SETTINGS[section]):
             entry = source.find([KEY, section, name, key])
@@ -42,9 +45,9 @@ def find_changed_logins(model: Model, source: Source) -> Iterator[str]:
 
 
 def _entries_with_logins(model: Model) -> Iterator[tuple[str, str, Model]]:
-    """Yield the section, name and settings of each entry of `stores` and `s3`.
+    """Yield the section, name and settings of each entry of a description's `stores` and `s3`.
 
-    Entries in any other form are skipped, since `description_in` refuses them.
+    Malformed entries are skipped, since `description_in` refuses them.
     """
     description = model.get(KEY)
     for section in _SETTINGS if isinstance(description, dict) else ():

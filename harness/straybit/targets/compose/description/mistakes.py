@@ -24,7 +24,7 @@ def refuse(mistakes: Sequence[str]) -> None:
 
 
 def find_conflicts(as_written: Description) -> Iterator[str]:
-    """Yield a line for each service that gets different values of one key from its groups."""
+    """Yield an error line for each service whose groups give it conflicting settings."""
     for key, values in {**as_written.commands, "notices": as_written.notices}.items():
         for service, groups in _groups_by_service(values, as_written).items():
             if service not in values and len({values[group] for group in groups}) > 1:

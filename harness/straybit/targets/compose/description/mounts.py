@@ -43,7 +43,7 @@ def explain_missing_mounts(model: Model, image: str) -> str:
 
 
 def _sources_with_content(model: Model) -> Iterator[tuple[Path, str]]:
-    """Yield the source and the service of each bind mount that is not empty here."""
+    """Yield the host path and the service of each bind mount that has content on this machine."""
     for name, service in model["services"].items():
         mounts = service.get("volumes") or ()
         sources = [mount["source"] for mount in mounts if mount["type"] == "bind"]

@@ -25,22 +25,22 @@ class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def patterns(self) -> tuple[str, ...]:
-        """The entries of `exempt` without a final slash, as the paths of folders are compared."""
+        """The path patterns of the data that a service may lose, without any trailing slash."""
         return tuple(pattern.rstrip("/") or pattern for pattern in self.exempt)
 
     def must_keep(self, path: str) -> bool:
-        """Return whether `keep` names a file, or a folder around it."""
+        """Return whether the user has listed a file, or its folder, as one that must survive."""
         return is_named(path, self.keep)
 
     def is_exempt(self, name: str) -> bool:
-        """Return whether `exempt` names a table, which may then be lost."""
+        """Return whether the user has listed a table as one that may be lost."""
         return any(name == pattern or fnmatchcase(name, pattern) for pattern in self.exempt)
 
 
 def find_mistakes(
     own_data: Mapping[str, OwnDataSettings], *, is_copy: bool
 ) -> Iterator[DescriptionError]:
-    """Yield an error for each mistake in `own_data`."""
+    """Yield an error for each mistake in the description's `own_data` section."""
     if own_data and not is_copy:
         message = (
             "own_data: straybit reads these files only in a copy. "

@@ -25,9 +25,9 @@ from straybit.targets.compose.description.unusable import misspelling_of
 
 @dataclass(frozen=True)
 class DescriptionFile:
-    """A description in a file of its own at `path`, for the services of `compose_files`.
+    """A description in a separate file, such as `straybit.yaml`, and the compose files it is for.
 
-    `source` is its content, with the variables as they are written.
+    `source` is its content, with no variable replaced.
     """
 
     path: Path
@@ -35,11 +35,10 @@ class DescriptionFile:
     source: Model = field(repr=False, compare=False)
 
     def add_to(self, model: Model, options: Sequence[str]) -> Model:
-        """Return a compose model with this file's description added to its own.
+        """Return a compose configuration with the settings of a separate description file added.
 
-        Raises TargetError and EngineError.
-
-        `options` tell compose where to find the values of variables.
+        `options` tell compose where to find the values of variables. Raises TargetError and
+        EngineError.
         """
         # The description itself is left out, since it may require a variable that has no value.
         ask = FileReader(["--project-name=straybit", *options], [])

@@ -24,7 +24,7 @@ class AllowedHost(NamedTuple):
 
 
 def parse_hosts(entries: Iterable[str]) -> list[AllowedHost]:
-    """Parse the entries of `may_call`, and merge those of the same host.
+    """Parse the outside hosts that a copy may call (`may_call`), and merge the ports of each.
 
     Raises DescriptionError.
     """
@@ -45,7 +45,7 @@ def parse_hosts(entries: Iterable[str]) -> list[AllowedHost]:
 
 
 def describe_reach(entries: Iterable[str]) -> str:
-    """Return the warning that a copy may reach the hosts of `may_call`."""
+    """Return the warning that a copy may reach the outside hosts which the user has allowed."""
     return (
         f"The copy may reach {', '.join(entries)}, with your real credentials. "
         "What it does there is real, also under a fault, and is not undone."

@@ -49,10 +49,11 @@ def learn_secrets(
     env_files: Iterable[Sequence[Path]],
     running: Iterable[Mapping[str, str]] = (),
 ) -> None:
-    """Teach the gate the secrets of a model that compose has read from `files`.
+    """Register the secrets of a compose application, so that straybit masks them in all output.
 
-    Each of `env_files` is a group of files in which compose may look up variables.
-    `running` has the variables of containers, which may be older than those in the files.
+    `model` is what compose has read from `files`. Each of `env_files` is a list of files in which
+    compose may look up variables. `running` has the variables of containers, which may be older
+    than those in the files.
     """
     files = with_referenced(files)
     in_env_files = [pair for group in env_files for pair in read_env_files(group)]
@@ -76,9 +77,10 @@ def learn_secrets(
 
 
 def _leave_out_written(variables: Variables, files: Sequence[Path]) -> Variables:
-    """Return the variables whose values are not in the compose files.
+    """Return the environment variables whose values are not written in the compose files.
 
-    Compose does not tell which come from an `env_file`, but it has resolved all of them.
+    Those may be secrets. Compose does not tell which come from an `env_file`, since it has resolved
+    all of them.
     """
     lines = [line for file in files for line in read_without_comments(file).splitlines()]
     return [
@@ -89,7 +91,10 @@ def _leave_out_written(variables: Variables, files: Sequence[Path]) -> Variables
 
 
 def read_included_env_files(files: Sequence[Path]) -> Variables:
-    """Return the variables of each entry of `include`, of which the model has no trace."""
+    """Return the variables in the env files of each compose `include`.
+
+    Compose's merged configuration does not show those.
+    """
     return [pair for group in _list_included_env_files(files) for pair in read_env_files(group)]
 
 
@@ -116,7 +121,7 @@ def _as_list(value: str | list[str]) -> list[str]:
 
 
 def _read_declared(model: Model, variables: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield the name and the content of each of the model's `secrets` that can be read."""
+    """Yield the name and the content of each of a compose file's `secrets` that can be read."""
     for name, secret in (model.get("secrets") or {}).items():
         if "environment" in secret:
             yield name, variables.get(secret["environment"], "").strip()
@@ -129,7 +134,7 @@ def _read_declared(model: Model, variables: Mapping[str, str]) -> Iterator[tuple
 
 
 def _list_names(model: Model, declared: Mapping[str, str]) -> Iterator[str]:
-    """Yield the names of the project, its images, mounts and databases."""
+    """Yield the names in a compose file that are no secrets, such as those of images and mounts."""
     yield model["name"]
     yield from outside_hosts(model)  # the user needs them for `may_call`
     for kind in ("volumes", "networks"):
@@ -142,7 +147,7 @@ def _list_names(model: Model, declared: Mapping[str, str]) -> Iterator[str]:
 
 
 def _list_databases(settings: Mapping[str, str], declared: Mapping[str, str]) -> Variables:
-    """Return the variables that name a database, as the images of databases understand them."""
+    """Return those of a service's environment variables that name a database, like POSTGRES_DB."""
     variables = dict(settings)
     for name, value in settings.items():
         if name.endswith("_FILE") and (content := declared.get(Path(value).name)):
@@ -152,7 +157,7 @@ def _list_databases(settings: Mapping[str, str], declared: Mapping[str, str]) ->
 
 
 def _find_names_among(variables: Variables) -> Iterator[str]:
-    """Yield the databases and other places of data that variables name."""
+    """Yield the database names and file paths in environment variables, which are no secrets."""
     for name, value in variables:
         yield database_in(value)
         is_database = _DATABASE_VARIABLE.search(name) and _DATABASE_NAME.fullmatch(value)

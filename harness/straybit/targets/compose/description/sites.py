@@ -32,9 +32,9 @@ _OPERATORS = {"&&": " and ", "||": " or ", "!": " not "}
 
 @dataclass(frozen=True)
 class Site:
-    """A route on which `proxy` passes the requests for `host` and `path` on to `service`.
+    """A route on which the reverse proxy `proxy` passes requests for a host and path to `service`.
 
-    Without a `host`, any name will do.
+    If `host` is empty, the route matches any host name.
     """
 
     proxy: str
@@ -46,17 +46,18 @@ class Site:
         return f"{self.host}{self.path}"
 
     def page_on(self, port: int) -> Page:
-        """Return the first page of the site on a port of the proxy."""
+        """Return the root page of a reverse proxy's route, at one of the proxy's ports."""
         return Page(port, self.path, self.host) if self.host else Page(port, self.path)
 
     def has(self, page: Page) -> bool:
-        """Return whether the route matches a page."""
+        """Return whether a reverse proxy's route matches the host and the path of a web page."""
         return self.host in ("", page.host) and page.path.startswith(self.path)
 
     def beside(self, page: Page) -> Page | None:
-        """Return a page that is answered as `page` would be if the proxy lacked this route.
+        """Return a URL like that of `page` which this route of a reverse proxy does not match.
 
-        There is none if the route matches every request.
+        Its reply shows what the proxy would answer without the route. Return None if the route
+        matches every request.
         """
         if self.path != "/":
             return Page(page.port, UNKNOWN_FOLDER + page.path, page.host)
@@ -64,7 +65,7 @@ class Site:
 
 
 def find_sites(model: Model) -> list[Site]:
-    """Return the sites of each proxy that publishes a port."""
+    """Return the routes of each reverse proxy in a compose file that publishes a port."""
     services = model["services"]
     readers = {"traefik": _traefik_routes, "nginx": _nginx_routes, "caddy": _caddy_routes}
     sites = []
@@ -80,7 +81,7 @@ def find_sites(model: Model) -> list[Site]:
 
 
 def site_of(sites: Iterable[Site], proxy: str, page: Page) -> Site | None:
-    """Return the most specific site that has a page of a proxy."""
+    """Return the most specific route of a reverse proxy that matches a web page, or None."""
     matching = (site for site in sites if site.proxy == proxy and site.has(page))
     return max(matching, key=lambda site: (bool(site.host), len(site.path)), default=None)
 
@@ -91,9 +92,9 @@ def _is_proxy(name: str, service: Model, program: str) -> bool:
 
 
 def _usable(routes: Iterable[_Route]) -> list[_Route]:
-    """Return the routes that can be requested, with an example in place of each wildcard.
+    """Turn a reverse proxy's host and path patterns into examples that can be requested.
 
-    Routes with other patterns are left out.
+    A wildcard is replaced by an example. Routes with other patterns are left out.
     """
     usable = []
     for host_pattern, path_pattern in routes:
@@ -153,7 +154,7 @@ def _read_rule(rule: str) -> list[_Route]:
 
 
 def _routes_of(node: ast.expr) -> list[_Route]:
-    """Return the hosts and paths that a parsed rule matches.
+    """Return the hosts and paths that a parsed routing rule of Traefik matches.
 
     Any other condition counts as met. The proxy's answer will show whether it is.
     """

@@ -43,14 +43,14 @@ class Entry:
 
     @property
     def place(self) -> str:
-        """The entry's place for a message, such as `line 6 of straybit.yaml`."""
+        """Where a YAML entry is written, for a message, such as `line 6 of straybit.yaml`."""
         return f"line {self.line} of {os.path.relpath(self.file)}"
 
 
 class Source:
-    """Finds keys in some YAML files, of which a later one overrides the earlier ones.
+    """Finds the file and line at which a key is written in YAML files, for error messages.
 
-    Invalid files are ignored.
+    A later file overrides the earlier ones. Invalid files are ignored.
     """
 
     def __init__(self, files: Sequence[Path]) -> None:
@@ -65,14 +65,17 @@ class Source:
             self._documents += [(file, text, root) for root in roots]
 
     def find(self, path: Sequence[str]) -> Entry | None:
-        """Return the entry at these keys. The key of an item in a list is its own text."""
+        """Return where the YAML entry with the given path of keys is written, or None.
+
+        The key of an item in a list is its own text.
+        """
         for file, text, root in reversed(self._documents):
             if nodes := _descend(root, path):
                 return _as_entry(file, text, *nodes)
         return None
 
     def find_nearest(self, path: Sequence[str]) -> Entry | None:
-        """Return the entry at these keys, or else the closest one above it."""
+        """Return where a YAML entry is written, or else its closest ancestor that exists."""
         entries = (self.find(path[:length]) for length in range(len(path), 0, -1))
         return next(filter(None, entries), None)
 

@@ -19,7 +19,7 @@ _Groups = Mapping[str, Sequence[str]]
 
 
 def parse_stores(values: object) -> dict[str, StoreSettings]:
-    """Return the stores as they are written. Raises TargetError."""
+    """Parse the `stores` section of a description, without expanding groups. Raises TargetError."""
     if not isinstance(values, dict) or not all(isinstance(one, dict) for one in values.values()):
         message = f"`stores` needs the settings of each store. Write `stores: {EXAMPLE}`."
         raise DescriptionError(message, ["stores"])
@@ -67,7 +67,7 @@ def _kind_of(given: Mapping[str, object], path: Sequence[str]) -> str:
 def implied_groups(
     stores: Mapping[str, StoreSettings], groups: _Groups, services: Collection[str]
 ) -> dict[str, tuple[str, ...]]:
-    """Return a group for each store that is not named after a group or a service."""
+    """Return a group of services for each described store whose name is no group or service yet."""
     return {
         name: _services_in(settings.nodes, groups)
         for name, settings in stores.items()
@@ -76,7 +76,10 @@ def implied_groups(
 
 
 def with_services(stores: Mapping[str, StoreSettings], groups: _Groups) -> dict[str, StoreSettings]:
-    """Replace each group in `nodes` by its services. Without `nodes`, a store's name says which."""
+    """Return the stores of a description with each group in their `nodes` expanded to services.
+
+    A store without `nodes` has the service or group of its own name.
+    """
     return {
         name: msgspec.structs.replace(store, nodes=_services_in(store.nodes or [name], groups))
         for name, store in stores.items()
@@ -90,7 +93,7 @@ def _services_in(names: Sequence[str], groups: _Groups) -> tuple[str, ...]:
 def find_mistakes(
     stores: Mapping[str, StoreSettings], groups: _Groups, services: Collection[str]
 ) -> Iterator[DescriptionError]:
-    """Yield an error for each store whose nodes cannot be right."""
+    """Yield an error for each store in a description that names the wrong services as its nodes."""
     owners: dict[str, str] = {}
     for name, store in stores.items():
         path = ["stores", name]
@@ -107,9 +110,9 @@ def find_mistakes(
 def _find_problems(
     name: str, store: StoreSettings, groups: _Groups, services: Collection[str]
 ) -> Iterator[str]:
-    """Yield each mistake in a store's settings, as a sentence without its subject.
+    """Yield each mistake in a described store's settings, as a sentence without its subject.
 
-    The caller puts the store's place in front, such as `stores.db`.
+    The calling code puts the store's key in front, such as `stores.db`.
     """
     if name == "S3":
         yield " has the name of the store behind `s3`. Rename it."

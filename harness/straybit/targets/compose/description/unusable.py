@@ -33,7 +33,7 @@ _YAML_ERROR = re.compile(r"(?<![\w.])yaml(:| load error)")
 
 
 def explain_error(message: str, reason: str, files: Sequence[Path]) -> str:
-    """Return a better `message` for compose's `reason`, if one of its files shows the cause."""
+    """Return a clearer message for a compose error if the compose files show its cause, or ""."""
     for file in files:
         if problem := why_unreadable(file):
             return f"{os.path.relpath(file)} {problem}"
@@ -49,13 +49,13 @@ def explain_error(message: str, reason: str, files: Sequence[Path]) -> str:
 
 
 def why_empty(file: Path) -> str:
-    """Return the rest of a sentence about a file without content, or an empty string."""
+    """Return the end of an error sentence if a YAML file is empty or has only comments, or ""."""
     is_empty = file.is_file() and not read_without_comments(file).strip()
     return "is empty, or has only comments." if is_empty else ""
 
 
 def why_unreadable(file: Path) -> str:
-    """Return the rest of a sentence about a file that is no readable text, or an empty string."""
+    """Return the end of an error sentence if a file cannot be read as text, or else ""."""
     if file.is_dir():
         return "is a folder, not a file."
     if file.exists() and not file.is_file():
@@ -94,7 +94,7 @@ def _find_wrong_line(text: str, reason: str) -> str:
 
 
 def misspelling_of(key: str, model: Model) -> str:
-    """Return the top-level key that was probably meant to be `key`, or an empty string."""
+    """Return the top-level key of a compose file that looks like a misspelling of `key`, or ""."""
     if key in model:
         return ""
     others = {name.lower(): name for name in model if name not in (KEY, FOR_KEY)}
@@ -103,7 +103,7 @@ def misspelling_of(key: str, model: Model) -> str:
 
 
 def why_no_services(model: Model, files: Sequence[Path]) -> str:
-    """Return why these files look like a description but are none, or an empty string."""
+    """Explain why files without services look like a faulty description file, or return ""."""
     names = " and ".join(map(os.path.relpath, files))
     if wrong := misspelling_of(FOR_KEY, model):
         return f"{names} has no services, and no {FOR_KEY}. Write that instead of `{wrong}`."

@@ -54,7 +54,7 @@ class _MistakeError(Exception):
 
 @dataclass(frozen=True)
 class VisitFile:
-    """A visit, with the `lines` of its keys and items in the file at `path`."""
+    """A recorded browser visit as read from its YAML file, with the line of each key and item."""
 
     path: Path
     visit: Visit = field(repr=False)
@@ -66,15 +66,15 @@ class VisitFile:
         return f"`{send}` in {_place(self.path, self.lines, (section, index))}"
 
     def describe(self, stop: Stop) -> str:
-        """Return a sentence without secrets on the request at which the visit has stopped."""
+        """Return a sentence, without secrets, on where the replay of a recorded visit failed."""
         sentence = f"{self.name_request(stop.section, stop.index)} {gate.mask(stop.reason)}"
         words = " ".join(gate.mask(stop.excerpt).split()[:MAX_EXCERPT_WORDS])[:300]
         return f"{sentence} (the reply begins with: {words})" if words else sentence
 
     def choose_variables(self, available: Mapping[str, str]) -> dict[str, str]:
-        """Return the variables that the visit uses, and keep their values out of reports.
+        """Return the environment variables that a recorded visit uses, and mask them in reports.
 
-        Raises TargetError.
+        Raises TargetError if one has no value.
         """
         chosen = {}
         for path, placeholder in _all_placeholders(self.visit):
@@ -90,7 +90,7 @@ class VisitFile:
 
 
 def variables_of(visit: Visit) -> set[str]:
-    """Return the names of the user's variables that a visit needs."""
+    """Return the names of the user's environment variables that a recorded browser visit needs."""
     return {one.variable for _, one in _all_placeholders(visit) if one.variable}
 
 
@@ -98,7 +98,7 @@ def variables_of(visit: Visit) -> set[str]:
 
 
 def dump_visit(visit: Visit) -> str:
-    """Return the text of a visit's file."""
+    """Serialize a recorded browser visit as the YAML text of its file."""
     document = {"format": FORMAT, **json.loads(msgspec.json.encode(visit))}
     for request in (one for section in SECTIONS for one in document.get(section, ())):
         if "expect" in request:
@@ -123,7 +123,7 @@ def _on_one_line(values: Mapping[str, object]) -> CommentedMap:
 
 
 def load_visit(path: Path) -> VisitFile:
-    """Read and check the file of a visit. Raises TargetError."""
+    """Read and validate the YAML file of a recorded browser visit. Raises TargetError."""
     try:
         text = decode_yaml(path.read_bytes())
     except OSError as error:
@@ -134,7 +134,10 @@ def load_visit(path: Path) -> VisitFile:
 
 
 def parse_visit(text: str, path: Path) -> VisitFile:
-    """Parse and check the text of a visit, which messages call `path`. Raises TargetError."""
+    """Parse and validate the YAML text of a recorded browser visit. Raises TargetError.
+
+    `path` is the file that error messages name.
+    """
     lines: dict[_Path, int] = {}
     try:
         root = YAML(typ="base", pure=True).compose(text)
@@ -159,9 +162,10 @@ def _place(file: Path, lines: Mapping[_Path, int], path: _Path) -> str:
 
 
 def _to_builtins(node: Node, path: _Path, lines: dict[_Path, int]) -> object:
-    """Convert a YAML node to lists, dicts and texts, and note each entry's line in `lines`.
+    """Convert a YAML node to lists, dicts and strings, and note each entry's line in `lines`.
 
-    Outside `json`, every value is a text, so `007` and `no` stay as they are written.
+    Except under a request's `json` key, every value is a string, so `007` and `no` stay as they are
+    written.
     """
     if len(lines) > MAX_NODES or len(path) > 100:
         raise _MistakeError("there are too many values")
@@ -198,9 +202,9 @@ def _convert(document: object) -> Visit:
 
 
 def _explain(error: str) -> _MistakeError:
-    """Turn a validation error of msgspec into a mistake with a path and plainer words.
+    """Reword a validation error of msgspec for users, and extract the path of the wrong key.
 
-    The library tells the place of a mistake only in its sentence.
+    The library gives that path only in its message.
     """
     match = _PLACE_IN_ERROR.fullmatch(error)
     assert match is not None
@@ -234,7 +238,7 @@ def _taken_by(requests: Sequence[Request]) -> set[str]:
 
 
 def _known_at(visit: Visit, path: _Path) -> set[str]:
-    """Return the names of the values that the templates at a place can use."""
+    """Return the names that placeholders may use in a given request of a recorded browser visit."""
     of_login = _taken_by(visit.login)
     of_write = {ID, NAME, *visit.invent} | of_login
     match path:
