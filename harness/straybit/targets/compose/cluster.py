@@ -40,7 +40,7 @@ from straybit_faults.wire import Direction
 
 
 def compose_site(system: ComposeSystem) -> Site:
-    """Return the containers of a compose application, with attached proxies."""
+    """Assemble the parts through which the fixture `cluster` controls a compose application."""
     host = system.backend
     return Site(
         host,
@@ -70,7 +70,7 @@ def compose_site(system: ComposeSystem) -> Site:
 
 
 def _described_nodes(host: ComposeHost) -> list[str]:
-    """Return the containers and nodes of the services that the description reads or checks.
+    """Return the containers and nodes that the description treats as members of the cluster.
 
     Without groups or stores, the services with commands may be mere clients. The list is then
     empty, so that all services count.
@@ -97,9 +97,9 @@ def _require_described(host: ComposeHost, names: Iterable[str]) -> None:
 
 
 def _keep_data(system: ComposeSystem) -> None:
-    """Keep the stores' data after a failed test, and mark the copy as spent.
+    """After a failed test, keep the stores' data, and give the next test a new copy.
 
-    The test may have destroyed anything, so the next one gets another copy.
+    The failed test may have destroyed anything.
     """
     if system.copy_disks is not None:
         system.copy_disks.is_spent = True
@@ -108,9 +108,9 @@ def _keep_data(system: ComposeSystem) -> None:
 
 
 def _first_addresses(host: ComposeHost, node: str) -> list[int]:
-    """Return a node's IP addresses as sorted numbers, which give the order of starts.
+    """Return a node's IP addresses as sorted numbers, as the key for the order of restarts.
 
-    The engine gives out the lowest free address, and peers may remember the old ones.
+    Docker gives out the lowest free address, and peers may remember the old ones.
     """
     details = host.services.details.get(container_of(node))
     return sorted(int(ip_address(address)) for address in details.addresses) if details else []
@@ -185,9 +185,10 @@ class _ContainerCommands(NodeCommands):
 
 @dataclass(frozen=True)
 class _ContainerNetwork(Reconnectable):
-    """The `ClusterNetwork` of a compose application.
+    """The network between the nodes of a compose application, on which tests make partitions.
 
-    A cut drops packets, so any two services have a link.
+    It implements `ClusterNetwork`. A partition drops packets, so any two services count as having a
+    link.
     """
 
     host: ComposeHost

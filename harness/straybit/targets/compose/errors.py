@@ -7,11 +7,14 @@ from straybit.chaos.errors import TargetError
 
 
 class CannotAttachError(EngineError):
-    """Raised when the engine, its kernel or the proxy's image lacks something that is needed."""
+    """Raised when straybit cannot attach its proxy to running containers.
+
+    The Docker engine, its kernel or the proxy's image lacks something that is needed.
+    """
 
 
 class FailingTestError(TargetError):
-    """Raised when the test fails without a fault."""
+    """Raised when the user's test or traffic fails even without a fault."""
 
     def __init__(self, failure: str, advice: str = "Make it pass every time.") -> None:
         super().__init__(f"The test does not pass without a fault: {failure}. {advice}")

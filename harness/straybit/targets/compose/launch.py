@@ -36,7 +36,7 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True)
 class Launched:
-    """An application that runs until its `guardian` is closed."""
+    """An application that is running for one run of straybit, until `guardian` cleans it up."""
 
     application: ContainerGroup
     guardian: Guardian
@@ -52,8 +52,9 @@ class Launched:
 class Launcher:
     """Starts an application for one run, either in place or as a sealed copy.
 
-    `image` is the proxy's. With `is_draft`, the description does not name the stores yet. Both ways
-    raise BackendError and TargetError, and undo everything after their block.
+    `image` is that of straybit's proxy. With `is_draft`, the description does not name the stores
+    yet. Both methods are context managers that undo everything at their end, and raise BackendError
+    and TargetError.
     """
 
     description: Description
@@ -64,7 +65,7 @@ class Launcher:
 
     @contextmanager
     def on_copy(self, application: Application, starters: CopyStarters) -> Iterator[Launched]:
-        """Start a sealed copy."""
+        """Run a sealed copy of the application during the block."""
         self.show_progress(f"Copying {application.project}. Its own containers are only read.")
         with _closing(Guardian()) as guardian, ExitStack() as stack:  # it starts during the seed
             starter = starters.get(application, self.description, self.say)
@@ -118,7 +119,7 @@ class Launcher:
             self.say(warning)
 
     def _adjust(self, application: Application) -> None:
-        """Turn off the update checks of new containers."""
+        """Keep the stores in newly created containers from calling their makers, as for updates."""
         services: dict[str, dict[str, Any]] = {}
         for summary in application.summaries():
             service = application.service_in(summary)
@@ -133,7 +134,7 @@ class Launcher:
 
 @contextmanager
 def _closing(guardian: Guardian) -> Iterator[Guardian]:
-    """Close the guardian after the block, without letting its errors hide the block's."""
+    """Close the cleanup process after the block, without letting its errors hide the block's."""
     with clean_up_on_error(guardian.close):
         yield guardian
     guardian.close()
@@ -141,7 +142,7 @@ def _closing(guardian: Guardian) -> Iterator[Guardian]:
 
 @contextmanager
 def _blaming_mounts(application: ContainerGroup, image: str) -> Iterator[None]:
-    """Begin an error of the block with its cause, if the engine lacks a mounted file."""
+    """If the block fails and Docker cannot see a bind-mounted file, put that cause in the error."""
     try:
         yield
     except EngineError as error:

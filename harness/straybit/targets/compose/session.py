@@ -55,13 +55,12 @@ That is safe, since it only reaches its own gate and the relays of `may_call`.
 
 @dataclass(frozen=True)
 class ProxiedApplication:
-    """An application behind proxies.
+    """A running application with straybit's proxies on its links.
 
-    `excuses_failure` returns whether a failed baseline run should be repeated,
-    because a connection that straybit has closed may be the cause.
-    `tls` is None if the proxies are not attached.
-    `open_disks` returns None unless it is a copy. Call it only once.
-    It `is_temporary` if straybit has created all its containers and volumes, and removes them.
+    `excuses_failure` returns whether a failed baseline run should be repeated, because a connection
+    that straybit has closed may be the cause. `tls` is None if the proxies are not attached.
+    `open_disks` returns None unless the application is a copy; call it only once. `is_temporary` is
+    true if straybit has created all its containers and volumes, and removes them.
     """
 
     services: ComposeServices
@@ -80,9 +79,10 @@ class ProxiedApplication:
         return not self.is_temporary or bool(services.description.may_damage)
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
-        """Call `record_baseline` until it gives a usable baseline, and return the baseline.
+        """Record the baseline with `record_baseline`, and repeat that while straybit is at fault.
 
-        Repeat it after an excused failure, and if it has shown that a link's TLS needs a change.
+        It is at fault if a connection that it has closed may explain a failure, or if the proxy's
+        handling of a link's TLS needs a change. Return the baseline.
         """
         while True:
             try:
@@ -95,7 +95,7 @@ class ProxiedApplication:
                     return baseline
 
     def links_inside_tls(self) -> frozenset[str]:
-        """Return the links whose TLS the proxies end."""
+        """Return the links whose TLS straybit's proxies terminate, so that they see plain text."""
         return frozenset() if self.tls is None else self.tls.links()
 
 
@@ -123,9 +123,9 @@ def read_description(application: ContainerGroup, overrides: Description, say: S
 def command_as_test(
     command: Sequence[str], environment: Callable[[], dict[str, str]] = dict
 ) -> RunTest:
-    """Return a function that runs a command once, and only looks at its exit code.
+    """Return a function that runs the user's test command once, and returns its failure or "".
 
-    `environment` returns more variables for each run.
+    Only the exit code counts. `environment` returns more variables for each run.
     """
 
     def run(limit_s: float) -> str:
@@ -150,13 +150,15 @@ def behind_proxies(
     copies: CopyStarters | None = None,
     may_recreate: bool = True,
 ) -> Iterator[ProxiedApplication]:
-    """Route all links through proxies; restore everything afterwards.
+    """Route all of an application's links through straybit's proxies during the block.
 
-    A compose application is started if none of its services is running.
-    With `copies`, a sealed copy is started instead, and the application is only read.
-    `say` gets what the user must know, such as restarts. For `names_replicas`, see `Attachment`.
-    Unless it `may_recreate` the user's containers, there is no fallback for attaching.
+    Everything is restored afterwards. A compose application is started if none of its services is
+    running. With `copies`, a sealed copy is started instead, and the original is only read.
+
+    `say` gets what the user must know, such as restarts. For `names_replicas`, see `Attachment`. If
+    attaching fails, `may_recreate` allows recreating the user's containers with proxies instead.
     With `is_draft`, the description does not name the stores yet.
+
     Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
     """
     image = proxy_image(application.engine, show_progress)
@@ -202,7 +204,10 @@ def behind_proxies(
 
 @contextmanager
 def _route_to(application: ContainerGroup, image: str, say: Say) -> Iterator[PortRoute]:
-    """Open the route to the application's ports, and warn of what another machine lacks."""
+    """Make the application's published ports reachable from this process during the block.
+
+    If Docker runs on another machine, also warn of bind-mounted files that it lacks.
+    """
 
     def warn_of_mounts() -> None:
         if warning := explain_missing_mounts(application.model, image):
@@ -224,7 +229,10 @@ def _route_to(application: ContainerGroup, image: str, say: Say) -> Iterator[Por
 
 @dataclass(frozen=True)
 class _Setup:
-    """The settings for adding proxies to an application, by attaching or by the fallback."""
+    """The settings for putting straybit's proxies into an application.
+
+    They are attached to its running containers, or else the containers are recreated with them.
+    """
 
     application: ContainerGroup
     description: Description
@@ -382,9 +390,9 @@ def _naming_exits(services: ComposeServices, say: Say) -> Iterator[None]:
 
 
 def _check_namespaces(application: ContainerGroup, say: Say) -> None:
-    """Tell the user which services share a network.
+    """Tell the user which services share a network namespace.
 
-    Raises EngineError if the network belongs to a container outside the application.
+    Raises EngineError if the namespace belongs to a container outside the application.
     """
     summaries = application.summaries(*STARTED)
     for summary in summaries:

@@ -83,7 +83,7 @@ class Compose(msgspec.Struct, frozen=True):
 
 
 class PatchedCompose(Compose, frozen=True, kw_only=True):
-    """A `Compose` target whose copies apply straybit's own `patch` at their next `up`."""
+    """A compose application as a target whose copies get straybit's suggested fix as an update."""
 
     patch: PatchedFiles
 
@@ -98,12 +98,12 @@ def start_compose(
     copies: CopyStarters | None = None,
     needs_seal: bool = False,
 ) -> Iterator[ComposeSystem]:
-    """Put a copy of the application behind proxies, or with `copy: false` the application.
+    """Start a compose application behind straybit's proxies, and yield it as the system to test.
 
-    Systems with the same `copies` get their files from the same moment.
-    With `needs_seal`, a description that has `backups` gets a copy that reaches no host.
-    With `skips_blanks`, a blank is an error only for the faults of its service.
-    Raises TargetError and BackendError.
+    A copy is started, unless the description has `copy: false`. Systems with the same `copies` get
+    their files from the same moment. With `needs_seal`, a description that has `backups` gets a
+    copy that reaches no outside host. With `skips_blanks`, a blank is an error only for the faults
+    of its service. Raises TargetError and BackendError.
     """
     file = _require_file(target)
     with (
@@ -184,7 +184,7 @@ def _read_application(engine: Engine, file: Path, target: Compose) -> Applicatio
 
 @contextmanager
 def _blaming_regressions(host: ComposeHost) -> Iterator[None]:
-    """If the copy does not work, blame a store that only works in the original, if there is one."""
+    """If the block fails, and a store works in the original but not in the copy, report that."""
     try:
         yield
     except TargetError:
@@ -200,7 +200,7 @@ def _share_seed(
     starters: CopyStarters,
     description: Description,
 ) -> None:
-    """Let the other workers fill their copies from the seed of this one, which works."""
+    """Let the other pytest processes fill their copies from the same files as this working copy."""
     if services.copy and disks:
         capacity = disks.measure_capacity()
         starters.share(services.copy, description, private_bytes=capacity)
@@ -213,7 +213,7 @@ def _learn(
     folder: Path,
     guard: OriginalGuard | None,
 ) -> ComposeSystem:
-    """Build the system for a host, record its baseline, and return it."""
+    """Build the system that trials test for a compose application, and do its baseline runs."""
     send = _sender(target, host.services, folder)
     system = compose_system(host, send and guarded(send, guard), setup)
     system.learn()
@@ -233,7 +233,7 @@ def _require_file(target: Compose) -> Path:
 def _open_host(
     session: ProxiedApplication, seed: int, untested: Mapping[str, str]
 ) -> Iterator[ComposeHost]:
-    """Yield the backend, with the clients of the application's S3 endpoints and stores."""
+    """Yield the object through which trials reach an application, with clients for its stores."""
     services = session.services
     with ExitStack() as clients:
         endpoints = clients.enter_context(closing(no_endpoints()))
@@ -281,7 +281,10 @@ def _revive(host: ComposeHost) -> None:
 
 
 def _as_test(target: Compose, description: Description, folder: Path) -> RunTest:
-    """Return a function that runs this machine's traffic once, without comparing its output."""
+    """Return a function that runs the user's traffic on this machine, and returns any failure.
+
+    It does not compare the traffic's output with that of other runs.
+    """
     if (function := target.traffic) is not None:
         return lambda _: describe_failure(_call_function(function))
     if not description.traffic or not isinstance(description.traffic, str):
@@ -293,7 +296,7 @@ def _as_test(target: Compose, description: Description, folder: Path) -> RunTest
 def _sender(
     target: Compose, services: ComposeServices, folder: Path
 ) -> Callable[[], list[Answer]] | None:
-    """Return a function that runs the traffic once, or None if there is no traffic."""
+    """Return a function that runs the user's traffic once, or None if there is no traffic."""
     if target.traffic is not None:
         return partial(_call_function, target.traffic)
     traffic = services.description.traffic
@@ -311,7 +314,7 @@ def _traffic_command(folder: Path, command: str) -> list[str]:
 
 
 def _run_in_containers(services: ComposeServices, commands: Mapping[str, str]) -> list[Answer]:
-    """Run each service's command in turn, and return an answer for the first that fails."""
+    """Run each service's `traffic` command in its container; return the first failure, if any."""
     for service, command in commands.items():
         try:
             services.shell(service, command, key="traffic")
@@ -337,10 +340,10 @@ def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answe
 
 
 def _run_command(runner: CommandRunner) -> list[Answer]:
-    """Run the traffic command, and return an answer for its failure, if any.
+    """Run the user's `traffic` command on this machine, and return its failure, if any.
 
-    A failure does not count as detection, because a test knows the correct values
-    and production code does not.
+    A failure does not count as the system detecting a fault, because a test knows the correct
+    values and production code does not.
     """
     hung = False
 

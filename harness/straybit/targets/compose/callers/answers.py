@@ -16,9 +16,9 @@ MAX_TITLE_LENGTH = 100
 
 @dataclass(frozen=True)
 class PageAnswer:
-    """The parts of an HTTP reply that show which page it is.
+    """The parts of an HTTP reply by which a web page is recognised, such as its status and title.
 
-    The `links` include the target of a redirection, which is also the `location`.
+    `location` is the target of a redirection, which is also among the `links`.
     """
 
     status: int
@@ -33,7 +33,7 @@ class PageAnswer:
     def of_reply(
         cls, status: int, location: str, body: str, *, media_type: str = "text/html"
     ) -> PageAnswer:
-        """Read the parts of a reply that show which page it is."""
+        """Extract the title and the links from an HTTP reply, by which its page is recognised."""
         parser = _PageParser()
         with suppress(AssertionError):  # how the parser rejects an unknown declaration
             parser.feed(body if "html" in media_type else "")
@@ -47,26 +47,26 @@ class PageAnswer:
 
     @property
     def is_failure(self) -> bool:
-        """Whether the server itself says that it does not work."""
+        """Whether an HTTP reply has a 5xx status, by which the server says that it has failed."""
         return self.status >= HTTPStatus.INTERNAL_SERVER_ERROR
 
     @property
     def is_refusal(self) -> bool:
-        """Whether the page is unknown, or needs a login."""
+        """Whether an HTTP reply has a 4xx status, as for an unknown page or a missing login."""
         return self.status >= HTTPStatus.BAD_REQUEST and not self.is_failure
 
     @property
     def is_plain_not_found(self) -> bool:
-        """Whether the answer looks like Traefik's to a request for which it has no route."""
+        """Whether an HTTP reply is a plain-text 404, as Traefik sends if no route matches."""
         return self.status == HTTPStatus.NOT_FOUND and self.media_type == "text/plain"
 
     @property
     def is_throttled(self) -> bool:
-        """Whether the server limits the rate of requests. The probes themselves may cause that."""
+        """Whether an HTTP reply is a 429 of a rate limit, which straybit's own probes may cause."""
         return self.status == HTTPStatus.TOO_MANY_REQUESTS
 
     def describe_traits(self) -> dict[str, str]:
-        """Return a phrase for each part that the same page is expected to keep."""
+        """Return a phrase each for an HTTP reply's status, redirection, title and content type."""
         target = urlsplit(self.location).path
         title = gate.mask(self.title)[:MAX_TITLE_LENGTH]
         return {
@@ -77,9 +77,9 @@ class PageAnswer:
         }
 
     def traits(self) -> dict[str, object]:
-        """Return the status, target, title and type in the form in which they are compared.
+        """Return an HTTP reply's status, redirection, title and type, normalised for comparison.
 
-        Counts and ids are left out, and all kinds of success are alike.
+        Numbers and ids are left out, and all kinds of success are alike.
         """
         return {
             "status": self.status if self.is_refusal else self.status // 100,
@@ -91,16 +91,19 @@ class PageAnswer:
 
 @dataclass(frozen=True)
 class PageBaseline:
-    """Two answers of a page without a fault, with which later answers are compared.
+    """Two HTTP replies of a web page without a fault, with which later replies are compared.
 
-    A title or a target that differs between the two may change.
+    If the title or the redirection differs between the two, it may also differ later.
     """
 
     first: PageAnswer
     second: PageAnswer
 
     def describe_change(self, answer: PageAnswer, *, compares_title: bool = True) -> str:
-        """Return how an answer differs, such as `status 502 instead of status 200`, or ""."""
+        """Return how an HTTP reply differs from the page's usual one, or an empty string.
+
+        An example is `status 502 instead of status 200`.
+        """
         if answer.is_throttled:
             return ""
         before, again, now = self.first.traits(), self.second.traits(), answer.traits()

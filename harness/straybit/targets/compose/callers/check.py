@@ -31,11 +31,13 @@ MIN_SAVING_S = 1.0
 
 
 class ServiceCheck:
-    """Checks whether one container in `callers` works.
+    """Checks whether one container of a caller works, in three steps.
 
-    Its `find_` methods are the three steps, in their order. They raise BackendError. `gaps` has a
-    reason for each thing that it could not check. `new_titles` has a gap for each page to which a
-    new image has given another title.
+    The steps are the `find_` methods, in order: it runs and listens, its health check and web pages
+    work, and it uses its stores. They raise BackendError.
+
+    `gaps` has a reason for each thing that could not be checked. `new_titles` has a gap for each
+    page to which a new image has given another title.
     """
 
     def __init__(
@@ -59,20 +61,20 @@ class ServiceCheck:
 
     @property
     def is_telling(self) -> bool:
-        """Whether the check asks for more than that the container runs."""
+        """Whether a caller's probes test more than that its container runs."""
         settings = self.settings
         has_health = self._health.has_command(self.name)
         return bool(settings.ports or settings.get or settings.requests or has_health)
 
     def services_of(self, store: str) -> list[str]:
-        """Return the nodes of a store, and its proxies."""
+        """Return the services that run a store's nodes, and the balancers in front of them."""
         settings = self._services.description.stores[store]
         return [*settings.nodes, *settings.proxies]
 
     # -- it runs -----------------------------------------------------------------------------------
 
     def find_absence(self) -> list[Problem]:
-        """Return a problem if the container does not run, or does not listen on its ports."""
+        """Return a problem if a caller's container is not running, or not listening on a port."""
         services, name = self._services, self.name
         details = services.application.inspect(services.id_of(name))
         if details is None or details.state.status != "running":
@@ -92,7 +94,7 @@ class ServiceCheck:
     # -- it answers --------------------------------------------------------------------------------
 
     def find_failures(self) -> list[Problem]:
-        """Return the container's failing health check, or else its first page that has changed."""
+        """Return a problem if a caller's health check fails, or a web page of it has changed."""
         if failure := self._health.failure_of(self.name):
             return [failure]
         for page in self.settings.pages:
@@ -114,10 +116,10 @@ class ServiceCheck:
         return f"{self.name} answers GET {page.path} with {change}" if change else ""
 
     def _describe_change(self, page: Page, answer: PageAnswer) -> str:
-        """Compare an answer with the baseline of the same image, if there is one.
+        """Describe how a web page differs from its reply without a fault, or return "".
 
-        Under a new image, another title may be a new wording, or the page of an installer.
-        Only the user can tell, so that is a gap.
+        If the container has a new image, another title may be a new wording, or the page of an
+        installer. Only the user can tell, so that is recorded as a gap.
         """
         if baseline := self._baselines_by_image.get(self._image, {}).get(page):
             return baseline.describe_change(answer)
@@ -135,19 +137,19 @@ class ServiceCheck:
         return not answer.is_throttled and self._client.is_from_proxy(self.name, page, answer)
 
     def visit_pages(self) -> None:
-        """Request the container's pages, only so that it sends requests to its stores."""
+        """Request a caller's web pages, only to make it send requests to its stores."""
         for page in self.settings.pages:
             self._why_page_fails(page)
 
     def forget_pages(self) -> None:
-        """Forget the pages' baselines, since a test may have changed the pages on purpose.
+        """Forget the usual replies of a caller's web pages, since a test may have changed them.
 
-        Any answer that is no failure is then accepted.
+        Any reply that is no server error is then accepted.
         """
         self._baselines = {}
 
     def learn_pages(self) -> None:
-        """Take the present answers of the container's pages as their baselines."""
+        """Request a caller's web pages, and keep the replies for comparison after a fault."""
         for page in self.settings.pages:
             with suppress(OSError):  # it must then at least answer without a failure
                 answers = [self._client.get(self.name, page) for _ in range(2)]
@@ -165,9 +167,9 @@ class ServiceCheck:
             )
 
     def _name_unchecked_sites(self) -> None:
-        """Note a gap for each service behind this proxy that no checked page reaches.
+        """Record a gap for each service behind a reverse proxy that no probed web page reaches.
 
-        Only a page with a baseline shows that a proxy reaches the service behind it.
+        Only a page whose usual reply is known shows that the proxy reaches the service behind it.
         """
         sites = (self._client.site_of(self.name, page) for page in self._baselines)
         checked = {site.service for site in sites if site}
@@ -187,9 +189,10 @@ class ServiceCheck:
     # -- it uses its stores ------------------------------------------------------------------------
 
     def learn_healthcheck(self, visit_pages: Callable[[], None]) -> None:
-        """Find out, once, which requests the container's healthcheck sends by itself.
+        """Find out, once, which store requests a container's Docker `healthcheck` sends itself.
 
-        A request that a page causes, too, counts as the service's.
+        Those do not show that the service works. A request that a web page causes, too, counts as
+        the service's.
         """
         if self._proof.of_healthcheck is not None or not self.settings.requests:
             return
@@ -201,15 +204,15 @@ class ServiceCheck:
         self._proof.of_healthcheck = trace
 
     def learn_requests(self, visit_pages: Callable[[], None]) -> None:
-        """Find out which requests the pages cause, if the container has only just started.
+        """Learn which store requests a caller's web pages cause, if it has only just started.
 
-        So soon after a start, no other request counts.
+        So soon after a start, no other request counts as proof that it works.
         """
         if LIVE.now() < self.started_at + START_S - MIN_SAVING_S:
             self._proof.add_usual(self._traffic.find_caused(self.name, visit_pages))
 
     def trust_healthcheck(self, since: float) -> None:
-        """Accept the healthcheck's requests for the kinds that nothing else has sent."""
+        """Accept a caller's `healthcheck` as proof for the store requests that only it sends."""
         for store, kinds in self.settings.requests.items():
             own = self._working_kinds(store, since)
             with_healthcheck = self._working_kinds(store, since, trusts_healthcheck=True)
@@ -221,11 +224,10 @@ class ServiceCheck:
                 )
 
     def find_missing_requests(self, since: float, *, may_close: bool = True) -> list[Problem]:
-        """Return a problem for each store that has not answered every kind of request.
+        """Return a problem for each store to which a caller has not sent its required requests.
 
-        Only the requests from `since` on count.
-
-        A connection that bypasses the proxies is closed, or else taken as proof.
+        Only requests that began after `since` and succeeded count. A connection that bypasses
+        straybit's proxies is closed if `may_close` allows it, and otherwise taken as proof.
         """
         problems = {store: self._find_missing(store, since) for store in self.settings.requests}
         if any(problems.values()) and self._traffic.has_gap:
@@ -262,7 +264,7 @@ class ServiceCheck:
         return Problem(kind, line, self.name)
 
     def _has_shown_all(self, store: str, since: float) -> bool:
-        """Return whether the traffic already read has every kind of request to a store.
+        """Return whether the traffic read so far has all requests that a caller must send a store.
 
         A success stays one, but a subscription may have ended, so it does not count here.
         """
@@ -270,7 +272,7 @@ class ServiceCheck:
         return shown.issuperset(self.settings.requests[store])
 
     def _describe_others(self, store: str, since: float, working: set[str]) -> Iterator[str]:
-        """Yield a phrase on how the container's other requests to a store have fared.
+        """Yield a phrase on a caller's other requests to a store, when a required kind is missing.
 
         An error of an unspecific request is left out if another request has succeeded: many clients
         begin with an optional request that older servers refuse.

@@ -16,10 +16,10 @@ def describe_unchecked(
     *,
     only_running: Collection[str],
 ) -> Iterator[str]:
-    """Yield a sentence for each service, or use of a store, that nothing checks.
+    """Yield a sentence for each service, or its use of a store, that no probe covers.
 
-    `services` are those that are neither stores nor their proxies. Of those in `only_running`, it
-    is only checked that they run.
+    `services` are those that are neither stores nor their proxies. For those in `only_running`, the
+    probes only see that they run.
     """
     callers = description.callers
     for service in sorted(callers.keys() & set(services)):

@@ -24,7 +24,7 @@ MAX_JSON_BYTES = 8 << 20
 
 
 class PageBody(Enum):
-    """The types of page whose body is read. Each includes the one before it."""
+    """The content types of HTTP replies whose body is read. Each includes the one before it."""
 
     HTML = auto()
     JSON = auto()
@@ -71,9 +71,9 @@ class PageClient:
         return answer
 
     def _may_need_tls(self, container: str, page: Page, plain: PageAnswer) -> bool:
-        """Return whether the answer to a plain request suggests that the port speaks TLS.
+        """Return whether the reply to a plain HTTP request suggests that the port needs TLS.
 
-        Most servers for TLS refuse plain text with 400. Traefik takes both on every port.
+        Most TLS servers refuse plain text with 400. Traefik takes both on every port.
         """
         if plain.status == HTTPStatus.BAD_REQUEST:
             return True
@@ -85,14 +85,14 @@ class PageClient:
         return is_same_port or plain.is_plain_not_found
 
     def speaks_tls(self, service: str, page: Page) -> bool:
-        """Return whether an earlier request for a page's port and host has needed TLS."""
+        """Return whether an earlier request to a web page's port and host has needed TLS."""
         return self._needs_tls.get(_place_of(service, page), False)
 
     # -- proxies that route by labels --------------------------------------------------------------
 
     @cached_property
     def sites(self) -> list[Site]:
-        """The routes of reverse proxies to running services.
+        """The routes on which the application's reverse proxies reach running services.
 
         They come from the labels, which only the original has, and not a copy.
         """
@@ -102,13 +102,14 @@ class PageClient:
         return [one for one in find_sites(application.model) if {one.proxy, one.service} <= running]
 
     def site_of(self, container: str, page: Page) -> Site | None:
-        """Return the route that a page takes, if the container is a proxy."""
+        """Return the route that a web page's request takes if the container is a reverse proxy."""
         return site_of(self.sites, service_of(container), page)
 
     def is_from_proxy(self, container: str, page: Page, answer: PageAnswer) -> bool:
-        """Return whether a proxy would also give this answer without the service behind it.
+        """Return whether an HTTP reply comes from a reverse proxy, and not the service behind it.
 
-        That is so for a redirection to HTTPS, and for whatever it answers beside the route.
+        That is so for a redirection to HTTPS, and for any reply that the proxy also gives to a URL
+        outside the route.
         """
         if (site := self.site_of(container, page)) is None:
             return False
@@ -124,7 +125,7 @@ class PageClient:
         return not (unrouted.is_throttled or PageBaseline(answer, answer).describe_change(unrouted))
 
     def _is_dashboard(self, container: str, port: int) -> bool:
-        """Return whether this is the port of Traefik's own API, which has no other routes."""
+        """Return whether a container's port serves Traefik's own API, which has no other routes."""
         with suppress(OSError):
             version = self._send(
                 container, Page(port, "/api/version"), over_tls=False, reads=PageBody.JSON
@@ -145,7 +146,10 @@ class PageClient:
         return {port: int(text) if text.isdigit() else port for port, text in outer.items()}
 
     def inner_port(self, service: str, port: int) -> int:
-        """Return the port in the container, for a number that may be the published one."""
+        """Translate a service's published port number to the port inside its container.
+
+        Any other number is returned unchanged.
+        """
         published = self.published_ports(service)
         by_outer = {outer: inner for inner, outer in published.items()}
         return port if port in published else by_outer.get(port, port)
@@ -180,7 +184,7 @@ def _place_of(container: str, page: Page) -> tuple[str, int, str]:
 
 
 def _find_upgrade(page: Page, answer: PageAnswer) -> int:
-    """Return the port to which an answer redirects the same path over HTTPS, or else 0."""
+    """Return the port to which an HTTP reply redirects the same path over HTTPS, or else 0."""
     if answer.location.startswith("https://"):
         with suppress(ValueError):
             target = Page.parse(answer.location)

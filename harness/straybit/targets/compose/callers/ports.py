@@ -17,9 +17,10 @@ POLL_S = 0.3
 
 
 def listening_ports(services: ComposeServices, container: str) -> set[int]:
-    """Return the ports that listen in a container's network; none before its proxy is back.
+    """Return the ports that listen in a container's network namespace.
 
-    Raises TargetError and ProxyError.
+    There are none until straybit's proxy has attached to it again after a restart. Raises
+    TargetError and ProxyError.
     """
     attachment = services.proxies
     if not isinstance(attachment, Attachment):
@@ -37,7 +38,7 @@ def listening_ports(services: ComposeServices, container: str) -> set[int]:
 
 
 def await_servers(services: ComposeServices, timeout_s: float) -> tuple[str, ...]:
-    """Wait for the services that are meant to be called, and return those that stay silent."""
+    """Wait until the services that are meant to be called listen; return those that do not."""
     with waiting_for("the services to listen", timeout_s):
         return await_no_problems(lambda: _find_silent(services), LIVE, timeout_s, every_s=POLL_S)
 

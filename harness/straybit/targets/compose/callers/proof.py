@@ -30,7 +30,7 @@ _Connection = tuple[str, int]
 def trace_of(
     log: RequestLog, caller: str, periods: Sequence[tuple[float, float]]
 ) -> ConnectionTrace:
-    """Return the requests that each of these periods had on short-lived connections.
+    """Return the requests that a caller sent on short-lived connections in each of `periods`.
 
     Such a connection began and ended within the period.
     """
@@ -47,7 +47,10 @@ def trace_of(
 def find_caused_shapes(
     requests: Sequence[Request], visits: Sequence[tuple[float, float]]
 ) -> set[str]:
-    """Return the request shapes that began during each of these visits, and at no other time."""
+    """Return the shapes of the requests that began in each of the given periods, and only then.
+
+    A request's shape is its text without ids and numbers.
+    """
     by_visit = [{one for one in requests if began <= one.began <= ended} for began, ended in visits]
     uncaused = set(requests).difference(*by_visit)
     in_each = set.intersection(*({one.shape for one in own} for own in by_visit))
@@ -55,9 +58,10 @@ def find_caused_shapes(
 
 
 class RequestProof:
-    """Decides which requests of one container show that it works.
+    """Decides which of a container's requests to its stores prove that the service works.
 
-    Without a trace `of_healthcheck`, all its connections count as its own.
+    Requests of its Docker `healthcheck` do not. Until `of_healthcheck` says which those are, all
+    its connections count as the service's own.
     """
 
     def __init__(self) -> None:
@@ -65,13 +69,16 @@ class RequestProof:
         self._usual_shapes: set[str] = set()
 
     def add_usual(self, shapes: Iterable[str]) -> None:
-        """Let requests of these shapes count, however soon after a start they come."""
+        """Accept store requests like these as proof that a service works, even right after a start.
+
+        `shapes` are requests without their ids and numbers.
+        """
         self._usual_shapes.update(shapes)
 
     def select(
         self, log: RequestLog, caller: str, *, started: float, trusts_healthcheck: bool = False
     ) -> Callable[[Request], bool]:
-        """Return a function that says whether a request shows that the caller works.
+        """Return a predicate that says whether a request to a store proves that a caller works.
 
         `started` is the time of the caller's last start.
         """

@@ -32,9 +32,10 @@ _WITHOUT_REPLY = (OperationKind.PUBLISH, OperationKind.ACKNOWLEDGE)
 
 
 class Request(NamedTuple):
-    """A call that has ended. `error` is the code of the protocol, and has no data.
+    """A finished request from one service to another, as straybit's proxy has seen it.
 
-    Requests with the same `shape` differ at most in their ids and numbers.
+    `error` is the protocol's error code, and contains no user data. Requests with the same `shape`
+    differ at most in their ids and numbers.
     """
 
     kind: str
@@ -62,13 +63,13 @@ class _Connection:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether the connection has a subscription, or is blocked in a fetch."""
+        """Whether a connection to a broker has a subscription, or is waiting for messages."""
         unanswered = (call for call in self.pairing.calls if not call.replies)
         return bool(self.subscribed) or any(map(_is_fetch, unanswered))
 
 
 class RequestLog:
-    """The latest requests of each caller. Callers and callees are nodes."""
+    """The latest requests that each node has sent to other nodes, and whether they succeeded."""
 
     def __init__(self) -> None:
         self._connections: dict[tuple[str, int], _Connection] = defaultdict(_Connection)
@@ -77,7 +78,7 @@ class RequestLog:
         )
 
     def add(self, capture: Capture, *, now: float) -> None:
-        """Add newly captured traffic, and log each call that has ended."""
+        """Add newly captured network traffic, and log each request that has finished."""
         for message in capture.messages:
             self._connections[message.link, message.connection].add(message)
         closed = {(end.link, end.connection): end.by for end in capture.closed}
@@ -112,7 +113,7 @@ class RequestLog:
         return sorted((one for one in own if since <= one.began < until), key=lambda one: one.began)
 
     def is_open(self, connection: tuple[str, int]) -> bool:
-        """Return whether the connection of a request has not been closed."""
+        """Return whether a recorded connection between two services is still open."""
         return connection in self._connections
 
     def working_kinds(
@@ -124,7 +125,7 @@ class RequestLog:
         until: float = math.inf,
         counts: Callable[[Request], bool] = lambda _: True,
     ) -> set[str]:
-        """Return the kinds of request that a caller has sent with success in a period.
+        """Return the kinds of request, such as reads, that a caller sent with success in a period.
 
         A subscription counts if it is open now.
         """
@@ -154,7 +155,7 @@ def _is_about_subscription(message: CapturedMessage) -> bool:
 
 
 def _ends_subscription(message: CapturedMessage) -> bool:
-    """Return whether a message ends or refuses a subscription.
+    """Return whether a captured message ends or refuses a client's subscription to a broker.
 
     An AMQP broker cancels a consumer whose queue has gone with its node.
     """
@@ -168,7 +169,7 @@ def _ends_subscription(message: CapturedMessage) -> bool:
 
 
 def _has_ended(call: CapturedCall, *, is_broken: bool) -> bool:
-    """Return whether a call has got its reply, or needs none.
+    """Return whether a captured request has got its reply, or needs none.
 
     A broker answers some requests only to refuse them, and may close the connection for that.
     """

@@ -29,7 +29,10 @@ MAX_UNPARSED_BYTES = 64 << 20
 
 
 class CallerTraffic:
-    """Reads what the proxies have recorded of some services. Methods raise ProxyError."""
+    """Parses the traffic that straybit's proxies record into the requests that callers have sent.
+
+    Methods raise ProxyError.
+    """
 
     def __init__(
         self, services: ComposeServices, server: ProxyServer, callers: Collection[str]
@@ -47,7 +50,10 @@ class CallerTraffic:
         """Whether the proxies have dropped traffic unread, so that some is unreadable now."""
 
     def read(self, since: float = -math.inf) -> RequestLog:
-        """Return the requests up to now. Some of those before `since` may be left out."""
+        """Parse the newly recorded traffic, and return the log of the callers' requests so far.
+
+        Some of the requests before `since` may be left out.
+        """
         now = LIVE.now()
         self._fetch()
         events, self._unparsed, self._unparsed_bytes = self._unparsed, [], 0
@@ -56,9 +62,9 @@ class CallerTraffic:
         return self.log
 
     def keep_up(self, since: float) -> None:
-        """Fetch the traffic for a later `read`, before the proxies drop it.
+        """Fetch the recorded traffic before the proxies drop it, and leave the parsing for later.
 
-        That is much faster than parsing it.
+        Fetching is much faster than parsing.
         """
         self._fetch()
         if self._unparsed_bytes > MAX_UNPARSED_BYTES:
@@ -74,7 +80,7 @@ class CallerTraffic:
         self._unparsed_bytes += sum(len(event.data) + OVERHEAD for event in own)
 
     def node_of(self, container: str) -> str:
-        """Return the node name under which the request log knows a container."""
+        """Return the node name under which a container appears in recorded traffic."""
         return node_of(container, list(self._services))
 
     def nodes_of(self, services: Collection[str]) -> set[str]:
@@ -82,13 +88,20 @@ class CallerTraffic:
         return {self.node_of(name) for name in self._services.names if service_of(name) in services}
 
     def bypassed(self, container: str) -> set[str]:
-        """Return the restarted services that a container reached before their proxy was back."""
+        """Return the services to which a container has connections that bypass straybit's proxy.
+
+        Such a connection was opened after the service's restart, before the proxy was back.
+        """
         proxies = self._services.proxies
         links = proxies.direct() if isinstance(proxies, Attachment) else ()
         return {link.callee for link in links if link.caller == service_of(container)}
 
     def trace(self, container: str, action: Callable[[], object]) -> ConnectionTrace:
-        """Return what a container asks on connections that only last for an action."""
+        """Return the requests that a container sends on short-lived connections during `action`.
+
+        This runs the action a few times. Such a connection only lasts for one run, like that of a
+        health check.
+        """
         periods = []
         for _ in range(TRACED_RUNS):
             began = LIVE.now()
@@ -98,9 +111,10 @@ class CallerTraffic:
         return trace_of(self.read(), self.node_of(container), periods)
 
     def find_caused(self, container: str, action: Callable[[], object]) -> set[str]:
-        """Return the shapes of what a container asks during each run of an action, and only then.
+        """Run `action` a few times; return the requests that a container sends then, and only then.
 
-        A rest follows each run, and is at least as long as that.
+        They are given as shapes, without ids and numbers. A pause follows each run, and is at least
+        as long as the run.
         """
         periods = []
         for _ in range(TRACED_RUNS):
@@ -117,11 +131,11 @@ class CallerTraffic:
 def without_ended(
     events: Sequence[TrafficEvent], since: float, *, is_known: Callable[[tuple[str, int]], bool]
 ) -> list[TrafficEvent]:
-    """Return the events without those of connections that began and ended before `since`.
+    """Drop the recorded traffic of the connections that began and ended before `since`.
 
-    With a connection for each page, parsing those can take longer than the recovery itself.
-    One that `is_known` stays, or it would count as open for ever. It has another `open` event if
-    its link is recorded anew.
+    If an application opens a connection for each web page, parsing those can take longer than the
+    recovery itself. A connection that `is_known` stays, or it would count as open for ever. It has
+    another `open` event if its link is recorded anew.
     """
     early = [event for event in events if event.t < since]
     opened = {(one.proxy, one.connection) for one in early if one.event == "open"}

@@ -16,9 +16,9 @@ from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
 
 
 class AdvisedEdits:
-    """The changes advised for one application, and the data that making them would lose.
+    """Tracks the fixes that straybit has advised, and which of the user's data they would lose.
 
-    Even a change of its code replaces containers.
+    Applying a fix replaces containers, even if it only changes the application's code.
     """
 
     def __init__(self, application: ContainerGroup) -> None:
@@ -30,23 +30,26 @@ class AdvisedEdits:
 
     @property
     def original(self) -> OriginalData:
-        """The user's own containers, as they were when this test's advice first needed them."""
+        """Where the user's own containers keep their data, read once for each test's advice."""
         if self._original is None:
             self._original = read_original(self._application)
         return self._original
 
     def end_test(self) -> None:
-        """Forget the user's containers, which may write to new folders before the next advice."""
+        """Drop the cached listing of where the user's own containers keep data.
+
+        They may write to new folders before the next test gives advice.
+        """
         self._original = None
 
     def note(self) -> None:
-        """Note that a test has advised a change, which it may do even if it passes."""
+        """Record that a test has advised the user to change something, even if it has passed."""
         self.has_any = True
 
     def suggest_volumes(
         self, folders: Sequence[ServiceFolder], *, hosts: Collection[str] = ()
     ) -> Remedy:
-        """Return the remedy that gives folders a volume, and remember to save their files."""
+        """Return the advice to give folders a volume, and remember to save their files first."""
         self.note()
         remedy = suggest_volumes(folders, self.original, hosts=hosts)
         carried = (step for step in remedy.steps if isinstance(step, CarryFolder))
@@ -54,11 +57,11 @@ class AdvisedEdits:
         return remedy
 
     def find_unsaved(self) -> UnsavedData:
-        """Return the user's data that the advised changes would lose."""
+        """Return the data that the user would lose by applying the advised fixes."""
         return self.original.find_unsaved(self._folders, self._surveys.values())
 
     def with_steps(self, advice: Iterable[Advice], surveys: Iterable[StoreSurvey]) -> list[Advice]:
-        """Return the advice for a failure, and after any remedy, the steps that keep the data."""
+        """Return the advice for a failed test, plus the steps that save the data before any fix."""
         self._surveys |= {survey.name: survey for survey in surveys}
         parts = list(advice)
         has_remedy = any(isinstance(part, Cause) and part.remedy for part in parts)

@@ -30,7 +30,7 @@ def explain_restore(
     find_facts: _FindFacts,
     suggest_volumes: SuggestVolumes,
 ) -> Iterator[Advice]:
-    """Yield the causes of the risks that a restore has shown, and their remedies."""
+    """Yield the likely causes of harm that the restore of a backup has shown, with remedies."""
     if not set(risks) - {Risk.LATE_RECOVERY}:
         return
     restores = find_restores(history)
@@ -48,14 +48,15 @@ def explain_restore(
 
 
 def _lacks_log(check: OwnDataCheck) -> bool:
-    """Return whether a restored file of SQLite is known to lack the commits in its log."""
+    """Return whether a restored SQLite file is known to lack the commits in its write-ahead log."""
     return check.missing_log is not None and check.missing_log.is_plain_copy
 
 
 def _doubt_logs(checks: Iterable[OwnDataCheck]) -> Iterator[str]:
-    """Yield a doubt for each restored SQLite file that may lack the commits in its log.
+    """Yield a warning for each restored SQLite file that may lack its write-ahead log's commits.
 
-    After a later checkpoint, a plain copy cannot be told from a good backup.
+    After a later checkpoint, a backup that only copied the main file cannot be told from a good
+    one.
     """
     for check in checks:
         if check.missing_log and not check.missing_log.is_plain_copy:
@@ -74,7 +75,7 @@ def _mixes_moments(restore: Restore, find_facts: _FindFacts, *, is_only_possible
 def _diagnose_backup(
     history: TrialHistory, backup: BackupRecord, find_facts: _FindFacts
 ) -> Iterator[Cause]:
-    """Yield what is wrong with the backup as a whole, the one with the best evidence first."""
+    """Yield the flaws of a backup that its restore has shown, the best-supported one first."""
     restores = find_restores(history)
     stores = [one for one in restores if not one.log.layout.is_application]
     has_any_write = any(restore.log.restored for restore in restores)
@@ -137,7 +138,7 @@ def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> Cau
 def _guess(
     history: TrialHistory, restores: Sequence[Restore], find_facts: _FindFacts
 ) -> Iterator[Advice]:
-    """Yield what may explain a failure in which all of the user's own data is back."""
+    """Yield possible causes of a failed restore that has brought back all the user's own data."""
     for restore in restores:
         layout = restore.log.layout
         if layout.is_application and (restore.has_left_out_all or restore.age_s):
@@ -163,9 +164,10 @@ def _guess_in_application(checks: Sequence[OwnDataCheck], store: str) -> Iterato
 
 
 def _diagnose_age(restore: Restore, facts: BackupFacts | None) -> Cause:
-    """Return why a backup is too old: a lagging replica, or an earlier file.
+    """Return why a backup has old data: it came from a lagging replica, or is an earlier file.
 
-    Half the age is enough lag, since a lag varies, and was measured just before the backup.
+    A lag of half the data's age is enough to blame the replica, since the lag varies, and was
+    measured just before the backup.
     """
     store, age_s = restore.log.layout.name, restore.age_s
     for node, lag_s in restore.backup.lags_s.items():

@@ -16,9 +16,10 @@ from straybit.chaos.history.visitor import APPLICATION
 
 
 def explain_caller(history: TrialHistory, caller: str) -> Cause | None:
-    """Return why a caller has failed although its store is back, or None if that isn't back.
+    """Return the likely cause of a caller's failure after its store has recovered.
 
-    This cause takes the place of the store's usual ones.
+    Return None if the store has not recovered. This cause takes the place of the store's usual
+    ones.
     """
     if not has_store_returned(history):
         return None
@@ -47,20 +48,23 @@ def explain_caller(history: TrialHistory, caller: str) -> Cause | None:
 
 
 def _has_leader(survey: StoreSurvey) -> bool:
-    """Return whether one of several nodes leads. A single server may call itself the leader."""
+    """Return whether a store has several nodes, of which one is the leader.
+
+    A single server may also call itself the leader.
+    """
     roles = [node.role for node in survey.nodes.values()]
     return len(roles) > 1 and NodeRole.LEADER in roles
 
 
 def _was_unsubscribed(history: TrialHistory, caller: str) -> bool:
-    """Return whether any probe has found a caller without one of its subscriptions."""
+    """Return whether any probe has found that a caller had lost a subscription to a broker."""
     results = (result for probes in history.probes for result in probes.results)
     failures = (one for result in results if result.dependent == caller for one in result.failures)
     return any(failure.kind is ProblemKind.UNSUBSCRIBED for failure in failures)
 
 
 def _was_starting(history: TrialHistory, caller: str) -> bool:
-    """Return whether a fault has restarted a caller, which has then run but not come up."""
+    """Return whether a caller that a fault has restarted was still starting, and never came up."""
     outages = (period for period in history.periods if period.is_outage)
     was_restarted = any(caller in map(short_name, period.services) for period in outages)
     has_exited = any(exit.service == caller for exit in history.exits)

@@ -25,9 +25,10 @@ _OF_AN_EXIT = (Risk.CRASH, Risk.NO_RECOVERY)
 
 @dataclass(frozen=True, kw_only=True)
 class StoreCase:
-    """What is known about a store that some `faults` have hit.
+    """Finds the likely causes of harm in one store, from its settings and the faults that hit it.
 
-    `name` tells it from the others of a description. `handovers` is None if they are not known.
+    `name` tells the store from the others of a description. `handovers` are its changes of leader,
+    or None if they are not known.
     """
 
     store: KnownStore
@@ -45,7 +46,7 @@ class StoreCase:
     name: str = ""
 
     def explain(self, risks: Sequence[Risk]) -> list[Advice]:
-        """Return the causes of some risks: those that are shown, or else the possible ones."""
+        """Return the causes of harm in a store: the confirmed ones, or else the possible ones."""
         if self.has_refused_rot and self._is_alone and set(risks) <= set(_OF_AN_EXIT):
             return [stores.only_copy_damaged(self.services, self.store.name)]
         assessments = [assess(one, self.survey) for one in self.store.weaknesses if self._fits(one)]
@@ -63,7 +64,7 @@ class StoreCase:
     def _find_causes(
         self, risks: Sequence[Risk], assessments: Sequence[Assessment]
     ) -> tuple[list[Cause], list[Risk]]:
-        """Return the causes, and the risks that none of them explains."""
+        """Return the causes of harm found in a store, and the kinds of harm that none explains."""
         causes = []
         left = list(risks)
         rivals = [one for one in self.handovers or () if one.overlap_s is not None]
@@ -150,9 +151,10 @@ class StoreCase:
 def _select(
     assessments: Iterable[Assessment], presence: Presence, risks: Collection[Risk]
 ) -> list[Assessment]:
-    """Return the assessments with this presence that explain any of the risks.
+    """Select the known weaknesses of a store that explain any of the `risks`.
 
-    A risk that an earlier weakness brings along needs no cause of its own.
+    Only those whose `presence` matches count: confirmed, or only possible. A risk that an earlier
+    weakness brings along needs no cause of its own.
     """
     selected: list[Assessment] = []
     for one in assessments:

@@ -19,7 +19,7 @@ _OF_MISSING_VOLUMES = (CauseKind.DATA_IN_NO_VOLUME, CauseKind.DATA_LEFT_BEHIND)
 def blame_changed_mounts(
     advice: Iterable[Advice], history: TrialHistory, next_up: NextUp
 ) -> list[Advice]:
-    """Return the advice after an update, with each changed mount that lost data as a cause.
+    """Add to the advice after an update each changed mount that has lost data, as a cause.
 
     Advice to add a volume is dropped where the files already had one.
     """
@@ -39,7 +39,7 @@ def blame_changed_mounts(
 
 
 def _list_losses(history: TrialHistory, advice: Iterable[Advice]) -> Iterator[tuple[str, str]]:
-    """Yield the service and the path of each file, folder or store's folder that has lost data."""
+    """Yield the service and the container path of each file or folder that lost data in a trial."""
     owners = {check.store: check.owner for check in history.own_data}
     for harm in OwnDataFindings(history).proven:
         yield service_of(owners[harm.store]), harm.dataset.name

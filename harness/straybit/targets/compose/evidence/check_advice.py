@@ -40,7 +40,7 @@ def describe_new_lines(
     *,
     event: str = "got the message",
 ) -> str:
-    """Show what a node has logged `after` a fault and not `before`, and a pattern for it."""
+    """Quote a node's log lines that are new after a fault, and suggest a pattern that matches."""
     advice = suggest_pattern(check, f"{node} {event}", before, after, max_lines=MAX_LINES_SHOWN)
     return "\n".join(advice) or f"{node} {event}, and logged nothing new."
 
@@ -53,9 +53,9 @@ def suggest_pattern(
     *,
     max_lines: int = MAX_LINES_SUGGESTED,
 ) -> list[str]:
-    """Return lines that quote a node's new log lines and suggest a pattern for `checks`.
+    """Return advice that quotes a node's new log lines, and suggests a pattern for `checks`.
 
-    Return none if nothing is new.
+    Return an empty list if no line is new.
     """
     known = set(map(_candidates_in, before)) if after else set()
     new_lines = []
@@ -79,7 +79,7 @@ def suggest_pattern(
 
 
 def reports_damage(line: str) -> bool:
-    """Return whether a line says that a check failed, or complains about damage."""
+    """Return whether a log line says that a check such as a checksum failed, or reports damage."""
     plain = remove_colours(line)
     is_complaint = SERVICE_LOGS.detect(plain) is not None
     return names_a_check(_without_codes(line)) or (is_complaint and mentions_damage(plain))
@@ -91,19 +91,19 @@ def _likelihood(line: str) -> tuple[bool, bool, bool]:
 
 
 def _candidates_in(line: str) -> tuple[str, ...]:
-    """Return the possible patterns for a line: its phrases, and names such as `BadDigest`."""
+    """Return the parts of a log line that could match it: phrases, and names like `BadDigest`."""
     plain = _without_codes(line)
     words = re.findall(r"\w+", plain) if names_a_check(plain) else []
     return (*phrases_in(line), *filter(names_a_check, words))
 
 
 def _without_codes(line: str) -> str:
-    """Replace colours and the escapes of JSON with a mark that no phrase can span."""
+    """Replace the colour codes and JSON escapes in a log line with `|`, which ends a phrase."""
     return _JSON_ESCAPE.sub("|", _COLOUR.sub("|", line))
 
 
 def _excerpt(line: str) -> str:
-    """Shorten a line around its main phrase, which comes late in a log of JSON."""
+    """Shorten a log line around its most telling phrase, which in a JSON log comes late."""
     plain = remove_colours(line).strip()
     phrase = max(_candidates_in(line), key=_weight, default="")
     position = plain.find(phrase)
@@ -128,6 +128,6 @@ def _weight(phrase: str) -> tuple[bool, bool, int]:
 
 
 def phrases_in(line: str) -> tuple[str, ...]:
-    """Return the phrases of a line, or else its single words."""
+    """Return the phrases of plain words in a log line, or its single words if it has none."""
     plain = _without_codes(line)
     return tuple(_PHRASE.findall(plain) or re.findall(r"\b[A-Za-z_]+\b", plain))

@@ -26,7 +26,10 @@ from straybit.targets.compose.disks.volumes import keeps_creation_times
 
 
 class _LeftDamage(msgspec.Struct, frozen=True):
-    """The digests of the lines that one container should not have, and of those that it lost."""
+    """Damage that a test has left in a container, as digests of the lines of its `state` output.
+
+    `wrong` are the lines that should not be there, and `lost` those that are missing.
+    """
 
     wrong: frozenset[str] = frozenset()
     lost: frozenset[str] = frozenset()
@@ -36,7 +39,7 @@ _DECODER = msgspec.json.Decoder(_LeftDamage)
 
 
 def remember_damage(services: ComposeServices) -> None:
-    """Store how the state of each container differs from its baseline."""
+    """Save to a file how each container's data differs from its baseline, for later runs."""
     for name, baseline in services.baseline_states.items():
         try:
             lines = _digests(services.read_state(name))
@@ -55,7 +58,10 @@ def remember_damage(services: ComposeServices) -> None:
 
 
 def find_earlier_damage(services: ComposeServices) -> str:
-    """Describe remembered damage that is in the baseline, or return "". Raises BackendError."""
+    """Describe damage that an earlier run left in the data and that is still there, or return "".
+
+    Raises BackendError.
+    """
     for name, baseline in services.baseline_states.items():
         path = _path_of(services, name)
         earlier = _load(path)
@@ -75,7 +81,10 @@ def find_earlier_damage(services: ComposeServices) -> str:
 
 
 def _path_of(services: ComposeServices, name: str) -> Path:
-    """Return the file for a container's data, which lasts as long as its volumes if it has any."""
+    """Return the path of the file that remembers the damage left in a container's data.
+
+    The path stays the same for as long as the container's volumes, or else the container, exist.
+    """
     container = services.inspect(name)
     volumes = sorted(container.volumes)
     places = [_identify_volume(services, volume) for volume in volumes] or [container.id]

@@ -12,13 +12,12 @@ from straybit.targets.compose.network.node_names import container_of
 
 
 class HindranceSearch:
-    """Finds what may have kept a container down: blocked calls, or a slow start.
+    """Finds what may have kept a container down after a fault: blocked calls, or a slow start.
 
-    Methods raise BackendError.
-
-    A service that worked before the trial did not need the hosts that it had called in vain by
-    then, such as those for telemetry. Its old container has started without any, too.
-    So only a new host of a new container counts as evidence against the seal.
+    A sealed copy blocks calls to outside hosts. A service that worked before the trial did not need
+    the hosts that were blocked by then, such as those for telemetry, and its old container has
+    started without any. So only a newly blocked host of a new container can be to blame. Methods
+    raise BackendError.
     """
 
     def __init__(self, services: ComposeServices) -> None:
@@ -26,7 +25,7 @@ class HindranceSearch:
         self._blocked_before: Mapping[str, Sequence[str]] = {}
 
     def begin_trial(self) -> None:
-        """Note the hosts that the working application has called in vain before the trial."""
+        """Record the outside hosts that the sealed copy has already blocked before a trial."""
         self._blocked_before = self._blocked_hosts()
 
     def _blocked_hosts(self) -> Mapping[str, Sequence[str]]:
@@ -34,7 +33,10 @@ class HindranceSearch:
         return copy.blocked_hosts() if copy else {}
 
     def find(self, node: str, since: float) -> Iterator[Hindrance]:
-        """Yield what may have held up a node, for faults that began at `since`."""
+        """Yield what may have delayed a node's recovery: a blocked outside call, or a slow start.
+
+        `since` is the time at which the faults began.
+        """
         services, name = self._services, container_of(node)
         if name not in services.names:
             return
@@ -58,7 +60,10 @@ class HindranceSearch:
             yield Hindrance(node, HindranceKind.OLD_BLOCKED_CALL, caller, hosts)
 
     def _failed_services(self) -> Iterator[str]:
-        """Yield each service with a container that has failed, including jobs."""
+        """Yield each service with a container that has exited with an error or is unhealthy.
+
+        That includes one-off jobs.
+        """
         application = self._services.application
         for name, summary in application.by_name().items():
             details = application.inspect(summary.id)

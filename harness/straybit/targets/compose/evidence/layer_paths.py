@@ -16,7 +16,7 @@ MAX_SEPARATE = 4
 def choose_paths(
     layer: Layer, *, mounts: Collection[str], code_folder: str, is_folder: Callable[[str], bool]
 ) -> list[str]:
-    """Choose the paths to save of a container's layer, as whole folders where that is safe.
+    """Choose a few paths that cover all that a container has written outside its mounts.
 
     More files may appear in a folder before it is saved.
 

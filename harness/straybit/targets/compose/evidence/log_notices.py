@@ -12,12 +12,13 @@ from straybit.targets.compose.containers.services import ComposeServices
 
 
 class LogNotices:
-    """Turns new log lines into notices. Methods raise BackendError.
+    """Finds the new log lines which show that a service has detected a fault.
 
-    A line that matches one of the `checks` is a notice by that check.
-    Any other complaint is a notice by its service, unless baseline runs had it too.
-    Once a file has `checks` or `only_checks`, only its own patterns count: the nodes of a cluster
-    warn about each other all the time.
+    A line that matches a pattern in `checks` is a detection by that check. Any other complaint is a
+    detection by its service, unless baseline runs had it too.
+
+    If the description has `checks` or `only_checks`, only its own patterns count: the nodes of a
+    cluster warn about each other all the time. Methods raise BackendError.
     """
 
     def __init__(self, services: ComposeServices) -> None:
@@ -32,7 +33,7 @@ class LogNotices:
     def learn(self, *, must_be_quiet: bool = False) -> bool:
         """Read the logs of a baseline run, and return whether they have a new kind of complaint.
 
-        Raises TargetError if any flip would seem detected.
+        Raises TargetError if a line logged without a fault would make any flip seem detected.
         """
         rejections, complaints = self._read()
         if rejections:
@@ -51,12 +52,12 @@ class LogNotices:
         return bool(complaints)
 
     def take(self) -> list[Notice]:
-        """Return the notices since the last call."""
+        """Return the detections of faults that the services have logged since the last call."""
         rejections, complaints = self._read()
         return rejections + [_as_notice(complaint, complaint.service) for complaint in complaints]
 
     def _read(self) -> tuple[list[Notice], list[Complaint]]:
-        """Return the new lines of named checks, and the complaints of unknown kinds."""
+        """Return the new log lines that match a check, and complaints unseen in baseline runs."""
         rejections = []
         complaints = []
         for service, logged_at, line in self._services.unread_logs.take(self._services.names):

@@ -22,7 +22,7 @@ _TEMPORARY_ENDINGS = ("-wal", "-shm", "-journal", ".lock")
 
 
 class ServiceFolder(NamedTuple):
-    """A folder in the containers of a service."""
+    """A compose service's name, and the path of a folder in its containers."""
 
     service: str
     path: str
@@ -32,7 +32,8 @@ class ServiceFolder(NamedTuple):
 class OriginalContainer:
     """One of the user's own containers, and where it keeps its data.
 
-    `name` is the engine's. `written` has the paths with all that is outside its `mounts`.
+    `name` is Docker's name for it. `written` has paths that cover all it has written outside its
+    `mounts`.
     """
 
     service: str
@@ -54,11 +55,11 @@ class OriginalContainer:
 
     @property
     def needs_host_name(self) -> bool:
-        """Whether a new container would get another host name, and then not find its data."""
+        """Whether a store would miss its data in a new container, which has another host name."""
         return bool(self.store and self.store.names_data_after_host and not self.keeps_host_name)
 
     def record(self, *, is_in_memory: bool) -> UserContainer:
-        """Return what the steps that save the data need to know about this container."""
+        """Return the facts about a user's container that the instructions to save its data need."""
         return UserContainer(
             service=self.service,
             name=self.name,
@@ -72,7 +73,7 @@ class OriginalContainer:
         )
 
     def list_unsaved(self, folders: Iterable[str]) -> Iterator[UnsavedPath]:
-        """Yield the paths that the container has written and a new one would lose.
+        """Yield the paths that a user's container has written, and that replacing it would lose.
 
         Each of the `folders` counts as a whole, even in a tmpfs.
         """
@@ -104,7 +105,7 @@ def _is_in(path: str, folder: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class OriginalData:
-    """The user's own containers and where they keep data. There may be no `containers`."""
+    """The user's own containers, if there are any, and where they keep their data."""
 
     containers: Sequence[OriginalContainer] = ()
     volume_names: Collection[str] = ()
@@ -115,13 +116,16 @@ class OriginalData:
     why_unread: str = ""
 
     def containers_of(self, service: str) -> list[OriginalContainer]:
-        """Return the replicas of a service."""
+        """Return the user's own containers that belong to a service."""
         return [one for one in self.containers if one.service == service]
 
     def find_unsaved(
         self, folders: Collection[ServiceFolder] = (), surveys: Iterable[StoreSurvey] = ()
     ) -> UnsavedData:
-        """Return what new containers would lose. The `folders` are to get a volume."""
+        """Return the data that the user would lose if their containers were replaced.
+
+        `folders` are those that straybit has advised to give a volume.
+        """
         paths: list[UnsavedPath] = []
         for one in self.containers:
             paths += one.list_unsaved(path for service, path in folders if service == one.service)
@@ -160,7 +164,7 @@ class OriginalData:
                 )
 
     def _find_in_memory(self, surveys: Iterable[StoreSurvey]) -> Iterator[tuple[str, str]]:
-        """Yield each service whose store writes nothing to disk, with the remedy."""
+        """Yield each service whose store keeps its data only in memory, with advice to fix that."""
         for name, node in (entry for survey in surveys for entry in survey.nodes.items()):
             for one in self.containers_of(service_of(name))[:1]:
                 for weakness in one.store.weaknesses if one.store else ():

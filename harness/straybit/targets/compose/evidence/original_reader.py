@@ -38,7 +38,7 @@ _ENGINE_MOUNTS = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 
 
 def read_original(application: ContainerGroup) -> OriginalData:
-    """Return where the user's containers keep their data. For a copy, read its original."""
+    """Return where the user's own containers keep their data; for a copy, those of its original."""
     if not isinstance(application, Application):  # `up` does not replace these
         return OriginalData()
     pending = None
@@ -67,7 +67,10 @@ def read_original(application: ContainerGroup) -> OriginalData:
 
 
 def _list_pending(copy: ApplicationCopy) -> Iterator[PendingUpdate]:
-    """Yield the changes of the next `up`, without the images that only this run has asked for."""
+    """Yield what the user's next `docker compose up` would change in each service.
+
+    Images that were only chosen for this run's rehearsal of an update are left out.
+    """
     for change in copy.next_up.changes if not copy.update.revision else ():
         own = change
         if change.service in copy.update.images and change.old_image:
@@ -129,7 +132,7 @@ def _describe(
 def _find_lenders(
     borrower: ContainerDetails, containers: Mapping[str, ContainerDetails]
 ) -> tuple[str, ...]:
-    """Return the services in whose namespaces a container is."""
+    """Return the services whose network, PID or IPC namespace a container shares."""
     host = borrower.host_config
     modes = (host.network_mode, host.pid_mode, host.ipc_mode)
     names = (name for name, one in containers.items() if f"container:{one.id}" in modes)
@@ -147,7 +150,7 @@ def _list_configs(settings: Model) -> Iterator[str]:
 
 
 def _find_late_folder(store: KnownStore | None, details: ContainerDetails) -> str:
-    """Return the folder of a store that may have no file there until it stops."""
+    """Return the data folder of a store that may write no file until it stops, as Redis does."""
     if store is None or not store.saves_in_working_folder:
         return ""
     words = " ".join(details.config.command).split()
@@ -156,7 +159,7 @@ def _find_late_folder(store: KnownStore | None, details: ContainerDetails) -> st
 
 
 def _list_volumes(application: Application) -> list[str]:
-    """Return the names of the project's volumes in the engine, without its prefix.
+    """Return the names of a compose project's Docker volumes, without the project's prefix.
 
     A volume that the compose file no longer has may still hold other data.
     """
@@ -169,7 +172,10 @@ def _list_volumes(application: Application) -> list[str]:
 def _list_options(
     application: Application, containers: Collection[ContainerDetails]
 ) -> Iterator[str]:
-    """Yield the compose options with which these containers were created, except defaults."""
+    """Yield the `docker compose` options, such as `-f`, that the user's containers were made with.
+
+    Options that have their default value are left out.
+    """
     if not containers:
         return
     all_labels = (one.config.labels for one in containers)

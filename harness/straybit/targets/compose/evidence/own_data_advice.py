@@ -27,7 +27,7 @@ _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 
 
 class OwnDataAdvice:
-    """Explains those of some `risks` that the user's own data in one store has shown."""
+    """Explains harm to the user's own data in one store by flaws of the affected tables or keys."""
 
     def __init__(
         self, findings: TrialFindings, survey: StoreSurvey | None, risks: Sequence[Risk]
@@ -51,7 +51,7 @@ class OwnDataAdvice:
         return harm.dataset.volatility if harm.risk is Risk.LOST_OLD_DATA else ""
 
     def explains(self, risk: Risk) -> bool:
-        """Return whether a risk has shown only in datasets with a flaw that causes it."""
+        """Return whether a kind of harm has only hit tables or keys whose flaws explain it."""
         findings = self._findings
         others = [data for data in findings.data if not isinstance(data, OwnDataFindings)]
         is_elsewhere = any(risk in data.find_risks() for data in others)
@@ -61,7 +61,7 @@ class OwnDataAdvice:
         return bool(harms) and all(map(self._flaw_behind, harms)) and not is_elsewhere
 
     def find_causes(self, store: KnownStore, services: Sequence[str]) -> Iterator[Cause]:
-        """Yield a cause for each flaw of a dataset that explains harm in a store."""
+        """Yield a likely cause for each flaw of a table or key set that explains its loss."""
         by_flaw = defaultdict(list)
         for harm in filter(self._flaw_behind, self._harms):
             by_flaw[self._flaw_behind(harm)].append(harm.dataset)
@@ -72,7 +72,7 @@ class OwnDataAdvice:
             )
 
     def describe_exemption(self) -> Iterator[str]:
-        """Yield the line with which the description accepts the loss."""
+        """Yield the line that the user can add to the description to accept a store's lost data."""
         for harm in self._harms[:1]:
             yield from _describe_exemption(self._harms, f"stores.{harm.store}")
 
@@ -80,7 +80,7 @@ class OwnDataAdvice:
 def explain_application(
     findings: TrialFindings, risks: Sequence[Risk], suggest_volumes: SuggestVolumes
 ) -> Iterator[Advice]:
-    """Explain the harm to files and to SQLite, and the tables that a start has wiped."""
+    """Explain harm to an application's files and SQLite, and to tables that it empties at start."""
     checks = {check.store: check for check in findings.history.own_data}
     by_store = defaultdict(list)
     for harm in OwnDataFindings(findings.history).proven:
@@ -103,7 +103,7 @@ def _explain_abandoned(check: OwnDataCheck) -> Iterator[Cause]:
 
 
 def _suggest_acceptance(history: TrialHistory) -> Iterator[str]:
-    """Yield the line of the description that accepts what an update has changed.
+    """Yield the line that the user can add to the description to accept an update's data changes.
 
     The line also has the names of the gaps, so that one edit is enough.
     """
@@ -116,13 +116,16 @@ def _suggest_acceptance(history: TrialHistory) -> Iterator[str]:
 
 
 def suggest_exemption(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iterator[str]:
-    """Yield the line with which the description accepts these losses of one check."""
+    """Yield the line that the user can add to the description to accept lost files or tables."""
     key = "own_data" if check.service else f"stores.{check.store}"
     return _describe_exemption(harms, key, check.service)
 
 
 def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
-    """Return whether a risk has shown in anything that `explain_application` leaves out."""
+    """Return whether a kind of harm has hit anything besides the application's files and SQLite.
+
+    Tables that the application empties at its start do not count either.
+    """
     checks = {check.store: check for check in findings.history.own_data}
     harms = [harm for harm in OwnDataFindings(findings.history).proven if harm.risk is risk]
     others = [data for data in findings.data if not isinstance(data, OwnDataFindings)]
@@ -132,7 +135,10 @@ def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
 
 
 def has_harmed_own_data(findings: TrialFindings, store: str, risks: Sequence[Risk]) -> bool:
-    """Return whether the user's data in a store has shown a risk. The only store has no name."""
+    """Return whether a trial has harmed the user's own data in a store, in one of the given ways.
+
+    `store` is empty if the application has only one.
+    """
     checks = {check.store: check for check in findings.history.own_data}
     harms = (harm for harm in OwnDataFindings(findings.history).proven if harm.risk in risks)
     in_stores = (harm for harm in harms if not _is_of_application(harm, checks[harm.store]))
@@ -152,7 +158,7 @@ def _explain_wipes(harms: Sequence[DatasetHarm]) -> Iterator[Cause]:
 def explain_places(
     harms: Sequence[DatasetHarm], check: OwnDataCheck, suggest_volumes: SuggestVolumes
 ) -> Iterator[Advice]:
-    """Name the folders of one check that are in no volume, with the lines to add."""
+    """Yield a cause for each folder that has lost data since it is in no volume, with the fix."""
     places = {_folder_of(harm.dataset): harm.place for harm in harms if harm.place}
     if not places:
         return
@@ -165,7 +171,7 @@ def explain_places(
 
 
 def _path_of(dataset: Dataset) -> str:
-    """Return the path of a dataset: that of its folder, or of its SQLite file for a table."""
+    """Return the container path of some data: its folder, or for a table, its SQLite file."""
     return dataset.name.rpartition(":")[0] if dataset.kind == "table" else dataset.name
 
 

@@ -21,7 +21,7 @@ def lines_since(services: ComposeServices, name: str, since: float) -> list[str]
 
 
 def quote_logs(services: ComposeServices, names: Iterable[str], since: float) -> Iterator[str]:
-    """Yield the end of what the first few containers have logged since a fault.
+    """Yield the last log lines since a fault, for the first few of the given containers.
 
     Repeated lines are left out. Raises BackendError.
     """
@@ -36,7 +36,10 @@ def quote_logs(services: ComposeServices, names: Iterable[str], since: float) ->
 def quote_repeated_error(
     services: ComposeServices, names: Iterable[str], fault_at: float, *, since: float
 ) -> str:
-    """Quote the complaint that is new since a fault, and most frequent `since` a later time."""
+    """Quote the error that the containers have logged most often after `since`, or return "".
+
+    Only errors that were not logged before the fault count.
+    """
     counts: Counter[tuple[str, str]] = Counter()
     examples = {}
     usual = set()
@@ -56,7 +59,7 @@ def quote_repeated_error(
 
 
 def without_repetitions(lines: Iterable[str]) -> list[str]:
-    """Return the lines, with only the last of those that differ only in their numbers.
+    """Drop repeated log lines, keeping the last of those that differ only in their numbers.
 
     Such lines come after each probe or each start.
     """

@@ -54,7 +54,7 @@ _OF_RECOVERY = (Risk.NO_RECOVERY, Risk.LATE_RECOVERY)
 
 @dataclass(frozen=True)
 class _Software:
-    """What runs in the containers, without those of the `excluded` services."""
+    """Looks up which known store runs in which container, ignoring the `excluded` services."""
 
     processes: Mapping[str, Sequence[str]]
     groups: Mapping[str, Sequence[str]]
@@ -82,9 +82,10 @@ def explain_history(
     upstreams: Mapping[str, Sequence[str]] = MappingProxyType({}),
     suggest_volumes: SuggestVolumes = suggest_volumes,
 ) -> Iterator[Advice]:
-    """Explain the harm in each known store that has shown some. `processes` are by container.
+    """Yield the likely causes of a trial's harm in each known store, with their remedies.
 
-    `upstreams` has the services behind each S3 endpoint.
+    `processes` has the command lines in each container, and `upstreams` the services behind each S3
+    endpoint.
     """
     diagnoses = filter(None, (period.diagnosis for period in history.periods))
     if decisive := [one for one in diagnoses if one.kind is CauseKind.OTHER_MAJOR_VERSION]:
@@ -146,7 +147,7 @@ def _explain_store(
     software: _Software,
     upstreams: Mapping[str, Sequence[str]],
 ) -> Iterator[Advice]:
-    """Explain some risks by the facts of the known store that has shown them, if there is one."""
+    """Explain a trial's harm by the known weaknesses of the store that has shown it, if any."""
     history = findings.history
     if (store := _find_suspect(findings, risks, software, upstreams)) is None:
         return
@@ -176,7 +177,10 @@ def _explain_store(
 
 
 def _explain_services(history: TrialHistory, callers: Mapping[Risk, str]) -> Iterator[Cause]:
-    """Yield the blocked calls of services that stay down, and the causes of other `callers`."""
+    """Yield the likely causes of services that did not recover from a fault.
+
+    For a service whose call to an outside host was blocked, that is the cause.
+    """
     hindrances = history.hindrances if Risk.NO_RECOVERY in callers else ()
     blocked = {short_name(one.node): one for one in hindrances if one.hosts}
     for hindrance in blocked.values():
@@ -192,9 +196,10 @@ def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | No
 
 
 def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Cause]:
-    """Return the causes that the faults have diagnosed, except in `excluded` services.
+    """Return the likely causes that a trial's faults have found by themselves while they ran.
 
-    What a fault has seen of the set-up is better evidence than a store's usual weakness.
+    Those in `excluded` services are left out. What a fault has seen of the set-up is better
+    evidence than a store's usual weakness.
     """
     diagnoses = []
     for period in history.periods:
@@ -206,7 +211,7 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[C
 
 
 def _risks_by_store(findings: TrialFindings, risks: Sequence[Risk]) -> dict[str, list[Risk]]:
-    """Group some risks by the name of the store that has shown them.
+    """Group the kinds of harm in a trial by the name of the store that has shown them.
 
     The name is empty for the only store, and for harm that no store of a workload has shown.
     """
@@ -223,7 +228,10 @@ def _find_suspect(
     software: _Software,
     upstreams: Mapping[str, Sequence[str]],
 ) -> KnownStore | None:
-    """Return the software that has shown the harm, or else was hit, if that is one known store."""
+    """Return the known store to blame for a trial's harm, or None unless there is exactly one.
+
+    That is the store that has shown the harm, or else the one that the fault has hit.
+    """
     harmed = [node for risk in risks for node in nodes_behind(findings, risk)]
     hit = [service for period in findings.history.periods for service in period.services]
     # Lost objects show at a balancer, which is no store.
@@ -238,9 +246,9 @@ def _find_suspect(
 def _stopped_upstreams(
     findings: TrialFindings, risks: Sequence[Risk], upstreams: Mapping[str, Sequence[str]]
 ) -> set[str]:
-    """Return the services that an outage has hit behind the endpoints with harmed objects.
+    """Return the services that a fault has stopped behind the S3 endpoints with harmed objects.
 
-    A reboot also hits the balancer and the application, which keep none of the objects.
+    A reboot also stops the balancer and the application, which keep none of the objects.
     """
     of_data = DATA_RISKS.intersection(risks)
     endpoints = {node for risk in of_data for node in nodes_behind(findings, risk)}

@@ -18,12 +18,18 @@ from straybit_faults.proxy.address import format_address
 
 
 def no_endpoints() -> S3Endpoints:
-    """Return an empty set of endpoints, which tells a test how to describe one. Close it."""
+    """Return an empty set of S3 endpoints, whose errors tell the user how to describe one.
+
+    The caller must close it.
+    """
     return S3Endpoints("add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit")
 
 
 def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
-    """Yield the endpoint of each service in `s3`. Raises TargetError and BackendError."""
+    """Yield the S3 endpoint of each service that the description lists under `s3`.
+
+    Raises TargetError and BackendError.
+    """
     if services.description.s3 and not isinstance(services.proxies, Attachment):
         raise TargetError(
             f"`s3` in {KEY} needs proxies that are attached to the containers, "
@@ -56,7 +62,7 @@ def endpoint_of(services: ComposeServices, service: str, settings: S3Settings) -
 def remove_bucket(
     endpoints: S3Endpoints, say: Callable[[str], None], may_keep_data: Callable[[], bool]
 ) -> None:
-    """Remove straybit's bucket, or say that it is left if the application `may_keep_data`."""
+    """Remove straybit's S3 bucket; if some of it stays and the data may last, tell the user."""
     if not endpoints.by_service:
         return
     say(f"Removing the bucket {endpoints.bucket}.")

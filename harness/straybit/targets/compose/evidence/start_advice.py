@@ -8,12 +8,12 @@ from straybit.chaos.gaps import ALL_DATA, NO_START, format_acceptance
 
 
 def describe_failed_start(name: str) -> str:
-    """Return the sentence that says that a container does not start on its own data."""
+    """Return the message that a container fails to start on its own existing data."""
     return f"{name} does not start on its own data, so it would stay down after a crash."
 
 
 def explain_failed_start(name: str, failure: str) -> Defect:
-    """Return the defect of a container that does not start on its own data.
+    """Return the finding that a container fails to start on its own existing data, with advice.
 
     `failure` says how the container's copy has exited, with its log.
     """

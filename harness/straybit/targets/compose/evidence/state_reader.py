@@ -19,9 +19,9 @@ from straybit.targets.compose.containers.services import ComposeServices
 
 @dataclass(frozen=True, kw_only=True)
 class ExpectedLines:
-    """How strictly the lines of `state` must match the baseline, given the traffic so far.
+    """How strictly the output of the user's `state` commands must match that of baseline runs.
 
-    A line that no baseline run printed is always wrong.
+    That depends on the traffic so far. A line that no baseline run printed is always wrong.
     """
 
     all_in_time: bool
@@ -33,7 +33,7 @@ class ExpectedLines:
 
 
 class StateReader:
-    """Reads the lines that differ from those of baseline runs, by container."""
+    """Runs the user's `state` commands, and finds the lines that differ from baseline runs."""
 
     def __init__(self, services: ComposeServices) -> None:
         self._services = services
@@ -42,15 +42,15 @@ class StateReader:
 
     @property
     def age_s(self) -> float:
-        """The age of `latest`; infinity after `invalidate`."""
+        """The seconds since the application's state was last read; infinity after `invalidate`."""
         return time.monotonic() - self._read_at
 
     def invalidate(self) -> None:
-        """Note that the state may have changed."""
+        """Mark the last reading of the application's state as out of date."""
         self._read_at = -math.inf
 
     def read(self, expected: ExpectedLines) -> State:
-        """Run the `state` commands, and keep their differences from the baseline in `latest`."""
+        """Run the user's `state` commands, and cache their differences from the baseline."""
         self.latest = self.sample(expected)
         self._read_at = time.monotonic()
         return self.latest

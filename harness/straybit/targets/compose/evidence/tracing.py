@@ -31,7 +31,7 @@ class LinkTracer:
         self._size = 0
 
     def start(self) -> None:
-        """Start recording all links. The first call makes all nodes connect again."""
+        """Start recording the traffic on all links. The first call makes all nodes reconnect."""
         links = self._links
         if ALL_LINKS in links.observed:
             return
@@ -44,7 +44,7 @@ class LinkTracer:
         self._listener.start_over(links.connected_between_nodes())
 
     def messages(self, since: float = 0.0) -> list[CapturedMessage]:
-        """Return the messages between nodes from a time on, in order."""
+        """Return the recorded messages between nodes from the time `since` on, in order."""
         for message in self._listener.take():
             if TEST not in link_nodes(message.link):
                 self._messages.append(message)
@@ -55,7 +55,7 @@ class LinkTracer:
         return sorted(recent, key=lambda message: message.at)
 
     def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterator[SentOn]:
-        """Yield the proof for each flip whose wrong value its receiver has sent on."""
+        """Yield proof for each flip whose receiver has passed the wrong value to another node."""
         messages = self.messages()
         return filter(None, (trace(receipt, messages) for receipt in receipts))
 

@@ -31,7 +31,7 @@ def suggest_volumes(
     *,
     hosts: Collection[str] = (),
 ) -> Remedy:
-    """Return the remedy that gives each folder a volume, and each of the `hosts` a lasting name."""
+    """Return the advice to give folders a volume, and the services in `hosts` a fixed host name."""
     volumes = _plan([one for one in folders if one.path != ROOT], original)
     host_names = [_keep_host_name(service, original) for service in hosts]
     changes: list[NamedVolume | HostName] = [*volumes, *host_names]
@@ -54,9 +54,9 @@ def _keep_host_name(service: str, original: OriginalData) -> HostName:
 
 
 def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[NamedVolume]:
-    """Return a named volume for each folder.
+    """Choose the named volume to suggest for each folder of data.
 
-    A name has the whole path, so that the remedies of two failures do not share it.
+    A volume's name contains the whole path, so that the advice for two failures does not share it.
     """
     volumes: dict[tuple[str, str], NamedVolume] = {}
     for service, folder in folders:

@@ -36,7 +36,7 @@ MAX_READERS_AT_ONCE = 4
 
 
 class ApplicationData:
-    """Watches the files and the SQLite of an application."""
+    """Compares an application's own files and SQLite databases before and after each trial."""
 
     def __init__(
         self,
@@ -62,7 +62,7 @@ class ApplicationData:
 
     @contextmanager
     def sparing(self, paths: Mapping[str, Sequence[str]]) -> Iterator[None]:
-        """Exempt these paths of each container from the comparison during the block."""
+        """Leave the given paths out of the check for lost files during the block, by container."""
         self._spared = paths
         try:
             yield
@@ -72,9 +72,9 @@ class ApplicationData:
     def take_censuses(
         self, names: Sequence[str], *, study: Study = lambda _name, _reader, census: census
     ) -> dict[str, Census | str]:
-        """Return the census of each container, or why it has none.
+        """List the files of each container; for one that cannot be listed, return the reason.
 
-        A shared volume is in the census of the first container that has it.
+        A shared volume is only listed for the first container that has it.
         """
         services = self._services
         results: dict[str, Census | str] = {}
@@ -114,9 +114,9 @@ class ApplicationData:
             yield self._databases.setdefault((name, path), SqliteFile(self._services, name, path))
 
     def learn(self) -> None:
-        """Read all files and databases before the baseline runs.
+        """Read the application's own files and SQLite databases once before the baseline runs.
 
-        Those runs then show what changes by itself.
+        Those runs then show what changes without a fault.
         """
         if not self._services.description.own_data:
             return
@@ -133,9 +133,9 @@ class ApplicationData:
                 store.data.new_witness = partial(StoreWitness, traffic)
 
     def watch(self) -> list[DataWatch]:
-        """Read all files and databases before a trial, and return their watches.
+        """Read the application's files and SQLite before a trial; return objects that compare them.
 
-        The files come last, since their watch may restart a service.
+        Those for files come last, since comparing files may restart a service.
         """
         if not (names := self._names):
             return []
@@ -151,14 +151,17 @@ class ApplicationData:
         return [*databases, *files]
 
     def watch_update(self) -> UpdateWatch:
-        """Read all values and files before an update, and return the watch that compares them."""
+        """Read the application's data before an update; return an object to compare it later."""
         stores = [store for store in self._stores if store.data.has_values]
         return ApplicationUpdate(self._services, self, stores=stores, names=self._names)
 
     def watch_files(
         self, name: str, census: Census | str, callers: Mapping[str, CallerSettings] | None = None
     ) -> FileWatch:
-        """Return the watch of one container's files. Other `callers` may tell when that works."""
+        """Return an object that compares one container's files with the listing `census`.
+
+        `callers` can replace the description's settings that tell when the container works.
+        """
         return FileWatch(
             store=name,
             services=self._services,
@@ -171,11 +174,11 @@ class ApplicationData:
         )
 
     def _take_census_again(self, name: str) -> Census | str:
-        """Take a new census of one container, including the volumes that it shares."""
+        """List one container's files again, including those in volumes that it shares."""
         return self.take_censuses([name])[name]
 
     def _read_rows(self) -> Iterator[str]:
-        """Yield the texts in a sample of all tables."""
+        """Yield the text values in a sample of rows from all of the application's tables."""
         services = self._services
         for store in self._stores:
             yield from store.data.read_texts()

@@ -32,7 +32,10 @@ _GENERATED_NAME = re.compile(r"[^/]{1,2}|[\d_-]+|[\da-f-]{8,}|[\dA-Z]{26}")
 
 @dataclass(frozen=True)
 class Storage:
-    """The storage at a mount point. When its `identity` changes, its files are gone."""
+    """The volume, tmpfs or writable layer that holds the files at one of a container's paths.
+
+    When its `identity` changes, its files are gone.
+    """
 
     place: Place
     identity: str
@@ -42,7 +45,8 @@ class Storage:
 class Census:
     """A listing of one container's files at one moment.
 
-    `storages` are by mount point. `started` is a Unix time in nanoseconds, like `written`.
+    `storages` says what is mounted at each mount point. `started` is the container's start as a
+    Unix time in nanoseconds, like the times of the files.
     """
 
     storages: Mapping[str, Storage]
@@ -58,12 +62,12 @@ class Census:
 
     @cached_property
     def files(self) -> dict[str, FileStatus]:
-        """The files that are not part of an SQLite database."""
+        """A container's files, without those that are part of an SQLite database."""
         parts = {path + ending for path in self.databases for ending in DATABASE_ENDINGS}
         return {path: status for path, status in self.all_files.items() if path not in parts}
 
     def point_of(self, path: str) -> str:
-        """Return the mount point around a file."""
+        """Return the mount point under which a container's file lies."""
         if path in self.storages:
             return path
         folder = path.rpartition("/")[0]
@@ -72,15 +76,18 @@ class Census:
         return self._points[folder]
 
     def place_of(self, path: str) -> Place:
-        """Return the kind of storage that holds a file."""
+        """Return where a container's file is stored, such as in a volume or a tmpfs."""
         return self.storages[self.point_of(path)].place
 
     def has_size(self, path: str, size: int) -> bool:
-        """Return whether the census has a file of this path and size."""
+        """Return whether a container's file listing has a file with this path and size."""
         return path in self.files and self.files[path].size == size
 
     def collection_of(self, path: str) -> str:
-        """Return a file's collection: its folder, or the one above any generated folder name."""
+        """Return the folder under which a file is grouped with similar ones.
+
+        That is its own folder, or the one above any folder with a generated name, such as a hash.
+        """
         collection = point = self.point_of(path)
         for name in path.removeprefix(point).split("/")[1:-1]:
             if _GENERATED_NAME.fullmatch(name):
@@ -89,7 +96,10 @@ class Census:
         return collection
 
     def collections_around(self, paths: Iterable[str]) -> set[str]:
-        """Return the collections of some files, and the folders above those in the same storage."""
+        """Return the folders that contain the given files, and their parents up to the mount point.
+
+        Folders with generated names, such as hashes, are left out.
+        """
         one_of_each_folder = {dirname(path): path for path in paths}.values()
         return {folder for path in one_of_each_folder for folder in self._folders_up_from(path)}
 
@@ -102,16 +112,16 @@ class Census:
 
     @cached_property
     def collections(self) -> set[str]:
-        """The collections that have any file."""
+        """The folders of a container that have any file below them, except generated subfolders."""
         return self.collections_around(self.files)
 
     def find_weeded(self, later: Census) -> set[str]:
-        """Return the collections that have lost some files by a later census, and have others."""
+        """Return the folders that have lost some files, but not all, by a `later` listing."""
         gone = self.files.keys() - later.files.keys()
         return set(map(self.collection_of, gone)) & later.collections
 
     def size_of_database(self, path: str) -> int:
-        """Return the size of an SQLite database in bytes, including its log."""
+        """Return the size of an SQLite database in bytes, including its write-ahead log."""
         parts = filter(None, (self.all_files.get(path + one) for one in DATABASE_ENDINGS))
         return sum(status.size for status in parts)
 
@@ -124,7 +134,7 @@ class Census:
         return max((status.written for status in parts), default=0)
 
     def folder_of(self, path: str, is_new: Callable[[str], bool]) -> str:
-        """Return the folder that a file belongs to, where a volume would keep it.
+        """Return the container folder at which a volume should be mounted to keep a given file.
 
         `is_new` tells whether the image lacks a folder.
         """
@@ -142,7 +152,7 @@ class Census:
 
 
 def choose_hashed(census: Census) -> set[str]:
-    """Return the files whose bytes are compared: a sample of all, and those that are at risk."""
+    """Choose the files of a container to hash: a sample of all, and those that are in no volume."""
     files, conventions = census.files, Conventions(census.files)
     unkept = (path for path in files if census.place_of(path) is not Place.MOUNT)
     at_risk = [path for path in unkept if not conventions.why_disposable(path)]
@@ -154,7 +164,7 @@ def choose_hashed(census: Census) -> set[str]:
 def choose_fitting(
     paths: Iterable[str], files: Mapping[str, FileStatus], left: int
 ) -> Iterator[str]:
-    """Yield files for as long as they fit into the bytes that are `left`."""
+    """Yield the files that together fit into `left` bytes, skipping any that is too large."""
     for path in paths:
         if files[path].size <= left:
             left -= files[path].size

@@ -40,9 +40,9 @@ _NO_TRAFFIC = "it cannot see the statements that go to SQLite"
 
 
 class SqliteFile:
-    """An SQLite database in the container `name`.
+    """Reads one SQLite database of the application from its container, `name`.
 
-    It learns what its tables lose without a fault.
+    It also learns which rows its tables lose without a fault.
     """
 
     def __init__(self, services: ComposeServices, name: str, path: str) -> None:
@@ -53,11 +53,11 @@ class SqliteFile:
         self._last = SqliteContents()
 
     def dataset(self, table: str) -> Dataset:
-        """Return one of the database's tables as a dataset, with its name for `exempt`."""
+        """Return the identifier of an SQLite table, named `FILE:TABLE` as in the key `exempt`."""
         return Dataset("table", f"{self.path}:{table}")
 
     def read(self, details: ContainerDetails, like: SqliteContents | None = None) -> SqliteContents:
-        """Read the database in a container of its service. Raises OSError."""
+        """Read the tables of an SQLite database from the given container. Raises OSError."""
         settings = self.services.description.own_data[service_of(self.name)]
         try:
             image = read_sqlite(self.services.application.engine, details, self.path)
@@ -68,7 +68,7 @@ class SqliteFile:
         )
 
     def read_bytes(self, path: str) -> bytearray:
-        """Return a file of this database from the current container.
+        """Return the bytes of an SQLite file or its log from the service's present container.
 
         Raises OSError and BackendError.
         """
@@ -76,7 +76,7 @@ class SqliteFile:
         return read_file(services.application.engine, services.inspect(self.name), path)[1]
 
     def read_at_rest(self) -> SqliteContents:
-        """Read the database without a fault, and learn what its tables lose by themselves.
+        """Read an SQLite database without a fault, and learn which rows it deletes by itself.
 
         Raises OSError and BackendError.
         """
@@ -89,7 +89,7 @@ class SqliteFile:
         return self._last
 
     def read_before_trial(self) -> SqliteContents:
-        """Read the database twice, so that a table that is a queue shows as one.
+        """Read an SQLite database twice before a trial, to notice tables that act as queues.
 
         Raises OSError and BackendError.
         """
@@ -101,7 +101,7 @@ class SqliteFile:
             self._last = SqliteContents()  # a fault follows
 
     def reading(self, contents: SqliteContents, table: str) -> Reading:
-        """Return the reading of one table from a database's contents."""
+        """Extract one table's rows from the contents of an SQLite database, for comparison."""
         if table in contents.tables:
             return Reading(contents.at, parts={self.name: {UNSHARDED: contents.tables[table]}})
         if table in contents.unread:
@@ -110,7 +110,10 @@ class SqliteFile:
 
 
 class DatabaseWatch:
-    """A `DataWatch` of one SQLite file in a `census`, which it reads at once."""
+    """Compares the rows of one SQLite file before and after a trial; implements `DataWatch`.
+
+    The constructor reads the file for the first time.
+    """
 
     def __init__(self, file: SqliteFile, census: Census) -> None:
         self._file = file
@@ -135,7 +138,10 @@ class DatabaseWatch:
         self._log_watch: LogWatch | None = None
 
     def keep_resting(self) -> None:
-        """Read the database again at a disaster, so that only unchanged rows are expected."""
+        """Read an SQLite database again just before a test destroys its data.
+
+        The restore then only has to bring back the rows that have not changed.
+        """
         try:
             details = self._services.inspect(self._file.name)
             self._at_disaster = self._file.read(details, self._before)
@@ -146,7 +152,7 @@ class DatabaseWatch:
 
     @cached_property
     def _missing_log(self) -> MissingLog | None:
-        """The write-ahead log that a restore has left out, if there is one.
+        """The write-ahead log that the restore of an SQLite backup has left out, if there is one.
 
         It is cached, since only the first comparison after a restore comes before the application
         makes a new log.
@@ -156,7 +162,10 @@ class DatabaseWatch:
         return None
 
     def inspect_empty(self) -> int:
-        """Return 0, since only a store is started before its restore."""
+        """Return 0, since an SQLite file is not inspected before its backup is restored.
+
+        Only a store is started empty before its restore, to count the tables that then lack data.
+        """
         return 0
 
     def _start_comparisons(self) -> None:
@@ -173,7 +182,7 @@ class DatabaseWatch:
             self._comparisons[table] = comparison
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """Read the database again, and return how its tables differ from before the trial."""
+        """Read an SQLite database again, and return how its tables differ from before the trial."""
         if only is None:
             self._start_comparisons()
         started: tuple[str, ...] = ()

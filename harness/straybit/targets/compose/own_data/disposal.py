@@ -28,9 +28,9 @@ SAME_BYTES = "a new container makes the same bytes again"
 
 @dataclass(frozen=True, kw_only=True)
 class Ruling:
-    """The ruling on a lost file: harm, disposable, or unknown.
+    """The decision on a file that a trial has lost: it was data, it was disposable, or unknown.
 
-    At most one of its phrases is set; see `FolderChange`. Without any, nothing was lost.
+    At most one of the fields has a reason; see `FolderChange`. Without any, nothing was lost.
     """
 
     evidence: str = ""
@@ -43,7 +43,7 @@ NOT_MADE_AGAIN = Ruling(evidence="which nothing makes again")
 
 @dataclass(frozen=True, kw_only=True)
 class RestartTrace:
-    """What an orderly restart has done with the files that it was asked to watch."""
+    """Which of some watched files a container has read and written during a clean restart."""
 
     unread: Collection[str] = ()
     written: Collection[str] = ()
@@ -56,16 +56,16 @@ class RestartTrace:
 
 @dataclass(frozen=True)
 class Question:
-    """A request for a `RestartTrace` that has `watched` these files."""
+    """A request to restart a container, in order to see what it does with the `watched` files."""
 
     watched: Collection[str] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
 class Disposal:
-    """The rules that decide whether the lost files of one container are harm.
+    """The rules that decide whether the files that a container has lost in a trial are harm.
 
-    `list_now` returns its census after the trial.
+    `list_now` lists its files after the trial.
     """
 
     before: FilesBefore
@@ -74,11 +74,14 @@ class Disposal:
     must_keep: Callable[[str], bool]
 
     def find_fates(self) -> Iterator[tuple[str, FileFate]]:
-        """Yield each file that has changed or gone, with its fate."""
+        """Yield each file that a trial has changed or lost, and what became of it."""
         return self.before.find_fates(self.after)
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
-        """Return the ruling on one lost file, or a question if that needs a restart's `trace`."""
+        """Decide whether a file that a trial has lost or changed is harm.
+
+        Return a `Question` instead if that needs a `trace` of the files that a restart uses.
+        """
         if fate is FileFate.REPRODUCED:
             convention = self._conventions.why_disposable(path)
             return Ruling(disposable=convention or SAME_BYTES)
@@ -106,7 +109,7 @@ class Disposal:
     # -- the trial has taken its storage away ------------------------------------------------------
 
     def _rule_on_rebuilt(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Rule on a file that the application has made again, with other bytes."""
+        """Decide whether it is harm that the application has recreated a lost file differently."""
         if self.before.census.place_of(path) is Place.TMPFS:
             return Ruling(disposable="each start makes it again in a tmpfs")
         if trace is None:
@@ -132,13 +135,13 @@ class Disposal:
         return NOT_MADE_AGAIN
 
     def _may_be_restored(self, path: str) -> bool:
-        """Return whether a restore has brought back any other file of a file's volume."""
+        """Return whether restoring a backup has brought back any other file of a file's volume."""
         return self.before.is_restored and self.before.census.point_of(path) in self._restored
 
     def _rule_on_written(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Rule on a file that the application has written after a restore.
+        """Decide whether a file that the application wrote after a restore shows a faulty backup.
 
-        A start that writes a file only when it is missing shows that the restore lacked it.
+        If a start only writes that file when it is missing, then the restore lacked it.
         """
         if self._conventions.why_disposable(path):
             return Ruling()
@@ -184,7 +187,7 @@ class Disposal:
         return self.before.census.files[path] in self._arrivals
 
     def _is_tidied_at_each_start(self, collection: str) -> bool:
-        """Return whether the application deletes some files of a collection when it starts.
+        """Return whether the application itself deletes some files of a folder when it starts.
 
         Without a crash, only the application can have deleted them.
         """
@@ -205,7 +208,7 @@ class Disposal:
 
     @cached_property
     def _arrivals(self) -> set[FileStatus]:
-        """The sizes and times of the new and changed files, by which a rename is recognised."""
+        """The sizes and times of the files that a trial added or changed, to recognise renames."""
         return set(self._changed.values())
 
     @cached_property
@@ -238,7 +241,10 @@ def group_by_folder(
     rulings: Mapping[str, Ruling],
     is_new: Callable[[str], bool],
 ) -> tuple[FolderChange, ...]:
-    """Return a change for each folder, fate and ruling: harm first, and then the largest."""
+    """Group the files that a trial has lost by folder, by what became of them, and by the reason.
+
+    The groups that are harm come first, and then the largest.
+    """
     groups = defaultdict(list)
     for path, ruling in rulings.items():
         if ruling != Ruling():

@@ -12,7 +12,7 @@ from straybit_faults.disk.census_protocol import FileStatus
 
 @dataclass(frozen=True, kw_only=True)
 class Aftermath:
-    """The state of a census's files after a trial.
+    """What a container's files look like after a trial, for comparison with their earlier listing.
 
     The trial `began`, and the container last `started`, at these times. `discarded` are the mount
     points whose storage is gone.
@@ -28,7 +28,7 @@ class Aftermath:
 
 
 class FileHistory:
-    """Learns which files of a container change by themselves, from one census to the next."""
+    """Learns which files of a container change without a fault, from successive listings."""
 
     def __init__(self) -> None:
         self._last: Census | None = None
@@ -36,7 +36,7 @@ class FileHistory:
         self._weeded: set[str] = set()
 
     def add(self, census: Census) -> FilesBefore:
-        """Learn from a new census, and return what is known about its files before a trial."""
+        """Add a new listing of a container's files, and return what is known before a trial."""
         last, self._last = self._last or census, census
         changed = (path for path, now in census.files.items() if last.files.get(path, now) != now)
         self._restless.update(changed)
@@ -52,7 +52,7 @@ class FileHistory:
 
 @dataclass(frozen=True, kw_only=True)
 class FilesBefore:
-    """A census before a trial. Its `resting` files have not changed by themselves."""
+    """The listing of a container's files before a trial, and which of them are at rest."""
 
     census: Census
     resting: Collection[str]
@@ -65,7 +65,7 @@ class FilesBefore:
     """The files that have appeared around a backup, which need only be back if a row names them."""
 
     def until_disaster(self, now: Census) -> FilesBefore:
-        """Return this record with only the unchanged files, which a restore must bring back."""
+        """Narrow the files that a restore must bring back to those that are still unchanged."""
         census = self.census
         resting = {path for path in self.resting if now.files.get(path) == census.files[path]}
         new = now.files.keys() - census.files.keys()
@@ -73,11 +73,11 @@ class FilesBefore:
         return replace(self, resting=resting, is_restored=True, recent=recent)
 
     def was_discarded(self, path: str, after: Aftermath) -> bool:
-        """Return whether the trial has taken the whole storage of a file away."""
+        """Return whether a trial has discarded the whole volume or container that held a file."""
         return self.is_restored or self.census.point_of(path) in after.discarded
 
     def find_fates(self, after: Aftermath) -> Iterator[tuple[str, FileFate]]:
-        """Yield each file that has changed or gone, with its fate.
+        """Yield each file of a container that a trial has changed or lost, and what became of it.
 
         A file that the application has only written to is left out.
         """
@@ -102,9 +102,9 @@ class FilesBefore:
     def _fate_of_successor(
         self, new: FileStatus, after: Aftermath, *, is_same: bool
     ) -> FileFate | None:
-        """Return the fate of a file that has been replaced after its storage was discarded.
+        """Classify a file that exists again after its volume or container was discarded.
 
-        One that the application has not written comes from the restore, or from the image.
+        If the application has not written it, it comes from a restored backup, or from the image.
         """
         if self.is_restored:
             if is_same:
@@ -115,8 +115,9 @@ class FilesBefore:
         return FileFate.REBUILT if new.written >= after.began else FileFate.MISSING
 
     def _is_old(self, path: str) -> bool:
-        """Return whether a file was last written before the container started.
+        """Return whether a file was last written before its container started.
 
-        A process may have mapped any other.
+        A process may have memory-mapped any other file, and so may change its bytes without
+        changing its time.
         """
         return self.census.files[path].written < self.census.started

@@ -15,7 +15,7 @@ _WORD = re.compile(r"""[^\s"'<>()\[\]{}=,;:?&#|]+""")
 
 
 class FileNames:
-    """The names by which a text may refer to some `paths`.
+    """The names by which database rows may refer to the files at `paths`, such as uploads.
 
     A name that one of the `others` has, too, does not count.
     """
@@ -30,7 +30,7 @@ class FileNames:
                 self._paths.pop(name, None)
 
     def find_in(self, texts: Iterable[str]) -> set[str]:
-        """Return the paths that some of these texts name."""
+        """Return the files whose names occur in any of the given values from database rows."""
         names = {name for text in texts for name in _mentions_in(text) if name in self._paths}
         return {path for name in names for path in self._paths[name]}
 
@@ -46,7 +46,7 @@ def _endings(path: str) -> list[str]:
 
 
 def _is_telling(name: str) -> bool:
-    """Return whether a name is distinctive enough to identify a file.
+    """Return whether a file's name is distinctive enough to be recognised in a database row.
 
     A row may have a plain word or a number for any reason.
     """
@@ -59,7 +59,7 @@ def _is_id(text: str) -> bool:
 
 
 def _ids_in(path: str) -> Iterator[str]:
-    """Return the ids by which a row may refer to a file.
+    """Return the ids in a file's path by which a database row may refer to that file.
 
     An id may lack the extension, name the folder, or have its start split into folders.
     """
@@ -69,7 +69,7 @@ def _ids_in(path: str) -> Iterator[str]:
 
 
 def _mentions_in(text: str) -> Iterator[str]:
-    """Yield the parts of a text that may be names of files.
+    """Yield the parts of a database row's text value that may be names of files.
 
     Within a longer text, a plain word is not one.
     """

@@ -31,14 +31,17 @@ SETTLE_S = 5.0
 
 
 class FileReader:
-    """A reader of the files of one start of a container. Methods raise BackendError."""
+    """Lists and hashes the files of a running container, until that container stops.
+
+    Methods raise BackendError.
+    """
 
     def __init__(self, agent: AgentProcess, details: ContainerDetails) -> None:
         self._agent = agent
         self._details = details
 
     def take_census(self, storages: Mapping[str, Storage], exempt: Sequence[str]) -> Census:
-        """List the container's files in these storages."""
+        """List the files in a container's writable layer and in the given mounts."""
         points = tuple(point for point in storages if point != LAYER)
         request = protocol.ListFiles(points, self._details.created_unix, tuple(exempt), MAX_FILES)
         listed = self._agent.ask(request, FileList)
@@ -52,25 +55,25 @@ class FileReader:
         )
 
     def list_image(self, census: Census) -> dict[str, FileStatus]:
-        """Return the files of the container that are in no mount, and not in its census."""
+        """List the files that a container has from its image, and has not written itself."""
         listed = self._agent.ask(protocol.ListFiles((), 0.0, (), MAX_FILES), FileList)
         return {path: one for path, one in listed.files.items() if path not in census.all_files}
 
     def add_digests(self, census: Census) -> Census:
-        """Return a census with the digests of some of its files."""
+        """Return a container's file listing with content hashes added for some of the files."""
         return replace(census, digests=self.hash(choose_hashed(census)))
 
     def inspect(self, paths: Collection[str]) -> dict[str, FileStatus | None]:
-        """Return the status of each path, or None if it is missing."""
+        """Return the size and time of each given file in a container, or None if it is missing."""
         statuses = self._agent.ask(protocol.InspectPaths(list(paths)), list[FileStatus | None])
         return dict(zip(paths, statuses, strict=True))
 
     def watch_writes(self, paths: Collection[str]) -> None:
-        """Remember some files as they are now, for `examine`."""
+        """Remember the present state of files in a container, so that `examine` sees any writes."""
         self._agent.do(protocol.WatchFiles(list(paths)))
 
     def examine(self, text: str) -> dict[str, FileTraits]:
-        """Return how each watched file was written, and whether it has a text."""
+        """Return how each file given to `watch_writes` was written, and whether it has `text`."""
         return self._agent.ask(protocol.ExamineFiles(text), dict[str, FileTraits])
 
     def mark_unread(self, paths: Collection[str]) -> dict[str, FileTimes]:
@@ -81,11 +84,11 @@ class FileReader:
         return self._agent.ask(protocol.MarkUnread(list(paths)), dict[str, FileTimes])
 
     def list_times(self, folders: Collection[str]) -> dict[str, FileTimes]:
-        """Return the times of all that is directly in some folders."""
+        """Return the access and write times of all entries directly in a container's `folders`."""
         return self._agent.ask(protocol.ListTimes(list(folders)), dict[str, FileTimes])
 
     def hash(self, paths: Collection[str]) -> dict[str, str | None]:
-        """Return the digest of each file, or None if it cannot be read."""
+        """Return the content hash of each given file in a container; None if it is unreadable."""
         digests = self._agent.ask(protocol.HashFiles(list(paths)), list[str | None])
         return dict(zip(paths, digests, strict=True))
 
@@ -94,9 +97,9 @@ class FileReader:
 def reading_files(
     services: ComposeServices, name: str, details: ContainerDetails, image: str
 ) -> Iterator[FileReader]:
-    """Yield a reader of a running container's files.
+    """Yield a reader of a running container's files, which uses a helper container.
 
-    Its agent is among the container's processes, so it only lives for one reading.
+    The helper shows among the container's processes, so it only lives for one reading.
     """
     if details.state.status != "running":
         raise EngineError(f"{name} is not running")
@@ -111,9 +114,9 @@ def reading_files(
 def list_storages(
     services: ComposeServices, details: ContainerDetails, *, without: Collection[str] = ()
 ) -> dict[str, Storage]:
-    """Return the storages that a container can write to, `without` some volumes.
+    """Return the storage behind each path that a container can write to, by mount point.
 
-    Raises EngineError.
+    The volumes in `without` are left out. Raises EngineError.
     """
     in_memory = Storage(Place.TMPFS, f"{details.id} {details.state.started_at}")
     storages = {LAYER: Storage(Place.LAYER, details.id)}
@@ -132,9 +135,9 @@ def list_storages(
 
 
 def read_sqlite(engine: Engine, details: ContainerDetails, path: str) -> bytearray:
-    """Return a database with its log, or nothing if it is missing. Raises OSError.
+    """Read an SQLite file from a container, merged with its log; return no bytes if it is missing.
 
-    The engine copies the files, so this takes no lock, and changes nothing.
+    Docker copies the files, so this takes no lock, and changes nothing. Raises OSError.
     """
     digests = [b""]
 

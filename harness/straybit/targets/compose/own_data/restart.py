@@ -45,7 +45,7 @@ class RestartExperiment:
     open_reader: Callable[[], AbstractContextManager[FileReader]]
 
     def run(self, before: Census, watched: Collection[str]) -> RestartTrace:
-        """Restart a working container, and return what it did with the `watched` files."""
+        """Restart a working container, and return which `watched` files it has read or written."""
         services, name = self.services, self.name
         if self._find_problems():
             return RestartTrace(why_blind=f"{name} did not work")
@@ -75,7 +75,7 @@ class RestartExperiment:
         return _trace_of(marked, times, started=started, weeded=weeded)
 
     def await_work(self) -> bool:
-        """Wait until the container works, and return whether it does."""
+        """Wait until a restarted container passes its probes, and return whether it does."""
         services = self.services
         return not await_no_problems(
             self._find_problems,
@@ -86,9 +86,10 @@ class RestartExperiment:
         )
 
     def await_rest(self, deadline: float, has_news: Callable[[], bool] = lambda: False) -> bool:
-        """Wait until the program is idle, since a worker may answer no probe, or answer early.
+        """Wait until a container's processes are idle, as the sign that its start has finished.
 
-        Return True as soon as `has_news` does, and False at rest or at the `deadline`.
+        Probes cannot tell, since a worker may answer none, or answer early. Return True as soon as
+        `has_news` does, and False when idle or at the `deadline`.
         """
         details = self.services.inspect(self.name)
         busy_at = LIVE.now()
@@ -124,7 +125,7 @@ def _trace_of(
     started: int,
     weeded: Collection[str],
 ) -> RestartTrace:
-    """Return what a restart read and wrote, from the files' times before and after.
+    """Work out which files a container's restart read and wrote, from their times before and after.
 
     It may have renamed a file, so the inode shows whether that was read.
     """

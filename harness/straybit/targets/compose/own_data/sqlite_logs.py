@@ -9,9 +9,9 @@ from straybit.engine.state.readers.sqlite_image import ReadFile, has_newer_log
 
 
 class LogWatch:
-    """Notices whether a restore of an SQLite file lacks its write-ahead log.
+    """Notices whether the restore of an SQLite backup lacks the database's write-ahead log.
 
-    It reads the database at `path` just before a disaster. Methods raise OSError.
+    It reads the database at `path` just before a test destroys it. Methods raise OSError.
     """
 
     def __init__(self, path: str, read_file: ReadFile) -> None:
@@ -22,7 +22,7 @@ class LogWatch:
         self._needs_log = has_newer_log(main_file, read_file(f"{path}-wal"))
 
     def inspect_restored(self) -> MissingLog | None:
-        """Return a record of the write-ahead log that the restored database lacks, if any.
+        """Return the write-ahead log that a restored SQLite database needs and lacks, if any.
 
         The application must not have written yet.
         """

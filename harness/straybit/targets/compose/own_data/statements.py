@@ -43,7 +43,7 @@ _TLS_RECORD = re.compile(rb"[\x14-\x17]\x03[\x00-\x04]")
 
 
 class SeenWipe(NamedTuple):
-    """A statement that removes all of a table, a schema or a database with this `name`."""
+    """An SQL statement seen on the network that empties or drops a table, schema or database."""
 
     caller: str
     at: float
@@ -51,7 +51,7 @@ class SeenWipe(NamedTuple):
     name: str
 
     def hits(self, dataset: Dataset) -> bool:
-        """Return whether this statement names a table, or its schema or database."""
+        """Return whether a destructive SQL statement names a table, or its schema or database."""
         path = [part.lower() for part in dataset.path]
         is_around = self.verb in ("DROP SCHEMA", "DROP DATABASE")
         return self.name.lower() in (path[:-1] if is_around else path[-1:])
@@ -60,7 +60,7 @@ class SeenWipe(NamedTuple):
 class StatementLog:
     """A log of the SQL requests to one store that could remove or change rows.
 
-    `blind_at` has the last time at which each reason hid some.
+    `blind_at` has each reason why requests could not be read, with the last time that happened.
     """
 
     def __init__(self) -> None:
@@ -71,7 +71,7 @@ class StatementLog:
         self._tails: dict[tuple[str, int], bytes] = {}
 
     def add(self, events: Iterable[TrafficEvent]) -> None:
-        """Add the requests in the traffic since the last call."""
+        """Add the SQL requests in newly recorded network traffic to the log."""
         for event in events:
             key = event.proxy, event.connection
             if event.event == "open":
@@ -110,11 +110,11 @@ class StatementLog:
             self.blind_at["the application has sent more than straybit can remember"] = math.inf
 
     def may_change(self, dataset: Dataset) -> bool:
-        """Return whether any request that deletes or updates has named a table."""
+        """Return whether any recorded SQL request that deletes or updates has named a table."""
         return any(self.find_edits(dataset))
 
     def find_edits(self, dataset: Dataset) -> Edits:
-        """Return what the requests that have named a table may have done to it."""
+        """Return which edits, such as deletes, the SQL requests naming a table may have made."""
         name = _WORD.findall(dataset.path[-1].encode().lower())
         kinds = [edits for edits, words in self._words.items() if words.issuperset(name)]
         if any(wipe.hits(dataset) for wipe in self.wipes if wipe.verb.startswith("DROP")):
@@ -122,7 +122,10 @@ class StatementLog:
         return reduce(Edits.plus, kinds, Edits())
 
     def find_any_edits(self, since: float) -> Edits:
-        """Return what the requests since a time may have done to the rows of other tables."""
+        """Return which edits SQL requests may have made to tables that they do not name.
+
+        Only the requests after `since` count.
+        """
         kinds = (edits for edits, at in self._sent_at.items() if at >= since and not edits.drops)
         return reduce(Edits.plus, kinds, Edits())
 

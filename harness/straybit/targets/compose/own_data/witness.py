@@ -24,7 +24,10 @@ from straybit.targets.compose.store_drivers.starts import find_started
 
 
 class StoreTraffic:
-    """The requests to one store, for the life of a copy. Methods raise ProxyError."""
+    """Collects the application's SQL requests to one store, for as long as a copy runs.
+
+    Methods raise ProxyError.
+    """
 
     def __init__(self, services: ComposeServices, links: ComposeLinks, store: DrivenStore) -> None:
         self.services = services
@@ -41,7 +44,10 @@ class StoreTraffic:
         return callee in self._servers and caller not in (TEST, *self.store.settings.nodes)
 
     def record(self) -> None:
-        """Record the links of all services, and those that the finished jobs will have."""
+        """Start recording the traffic from all services to a store.
+
+        That includes one-off jobs such as migrations, in case they run again.
+        """
         services = self.services
         if not isinstance(proxies := services.proxies, Attachment):
             return
@@ -51,7 +57,7 @@ class StoreTraffic:
             self._links.observe(link)
 
     def read(self) -> None:
-        """Add the latest requests to the log."""
+        """Fetch the newly recorded SQL requests to a store from the proxies, and log them."""
         events = self._links.server.traffic(self._next_event).passages
         if events:
             if 0 < self._next_event < events[0].seq:
@@ -60,7 +66,7 @@ class StoreTraffic:
         self.log.add(event for event in events if self._is_own(event.proxy))
 
     def find_other_ways(self, since_unix: float) -> Iterator[str]:
-        """Yield the reasons why a request may not have passed a proxy."""
+        """Yield the reasons why some requests to a store may have bypassed straybit's proxies."""
         services, own = self.services, self.store.containers
         if not isinstance(proxies := services.proxies, Attachment):
             yield "it cannot read the requests on this engine"
@@ -81,7 +87,7 @@ class StoreTraffic:
 
 
 class StoreWitness:
-    """A witness of the application's requests to one store during a trial.
+    """Tells which SQL requests the application has sent to one store during a trial.
 
     Create it just before the trial. It implements `Witness`. Raises ProxyError and BackendError.
     """
@@ -101,7 +107,10 @@ class StoreWitness:
         self._routine = [wipe for wipe, count in counts.items() if count > 1]
 
     def look(self) -> ApplicationActivity:
-        """Read the latest requests, and return what has started, and why any may be unseen."""
+        """Read the latest SQL requests to a store, and return which services the trial has started.
+
+        The result also says why some requests may have gone unseen.
+        """
         self._traffic.read()
         self._started = find_started(self._traffic.services, self._began_unix)
         self._traffic.wipes_of_starts.update(filter(self._is_of_start, self._log.wipes))
@@ -113,9 +122,9 @@ class StoreWitness:
         return wipe.at >= self._began and wipe.caller in self._started
 
     def find_wipe(self, dataset: Dataset) -> Wipe | None:
-        """Return the statement with which a service emptied a dataset at its start, if any.
+        """Return the SQL statement with which a service emptied a table at its start, if any.
 
-        The first one counts, since a pooler only passes it on.
+        The first one counts, since a connection pooler only passes it on.
         """
         for wipe in () if self.is_wiped_routinely(dataset) else self._log.wipes:
             if self._is_of_start(wipe) and wipe.hits(dataset):
@@ -123,23 +132,23 @@ class StoreWitness:
         return None
 
     def is_wiped_routinely(self, dataset: Dataset) -> bool:
-        """Return whether the application also empties a dataset without a start."""
+        """Return whether the application also empties a table routinely, not only at a start."""
         return any(wipe.hits(dataset) for wipe in self._routine)
 
     def may_change(self, dataset: Dataset) -> bool:
-        """Return whether any request that deletes or updates has named a table."""
+        """Return whether any recorded SQL request that deletes or updates has named a table."""
         return self._log.may_change(dataset)
 
     def find_edits(self, dataset: Dataset) -> Edits:
-        """Return what the requests that have named a table may have done to it."""
+        """Return which edits, such as deletes, the SQL requests naming a table may have made."""
         return self._log.find_edits(dataset)
 
     def find_any_edits(self) -> Edits:
-        """Return what the trial's requests may have done to the rows of other tables."""
+        """Return which edits a trial's SQL requests may have made to tables they do not name."""
         return self._log.find_any_edits(self._began)
 
     def read_original(self, dataset: Dataset) -> Reading:
-        """Return a few items of a dataset in the original, which is read once for each trial."""
+        """Return a sample of a table's rows from the original application, read once per trial."""
         if dataset.name not in self._originals:
             self._originals[dataset.name] = Reading()
             with suppress(BackendError):

@@ -22,7 +22,7 @@ QUIET_RUNS = 2
 
 
 class BaselineRuns:
-    """Records the baseline: runs the traffic, and lets each part of the system learn from it.
+    """Runs an application without a fault, to learn its normal logs, data and traffic.
 
     Methods raise TargetError and BackendError.
     """
@@ -44,7 +44,7 @@ class BaselineRuns:
         self._data = data
 
     def record(self) -> str:
-        """Record the baseline, and return any earlier damage that has become a part of it."""
+        """Do the baseline runs; describe any damage that earlier tests left in the data, or ""."""
         self._services.require_logs(self._services.description.notices, "`notices` in x-straybit")
         began = time.monotonic()
         try:
@@ -82,7 +82,7 @@ class BaselineRuns:
         return earlier_damage
 
     def _run_once(self) -> dict[str, str]:
-        """Run the traffic once after a reset, and return what the `state` commands print."""
+        """Run the user's `reset` and `traffic` commands once, and return the output of `state`."""
         self._services.reset()
         if failure := describe_failure(self._runs.run()):
             raise FailingTestError(failure)

@@ -31,11 +31,11 @@ NEEDS_RESET = (
 
 
 class ComposeData:
-    """Finds the stores of a compose application, and tries each without a fault.
+    """Finds the stores of a compose application, and tries the workload on each without a fault.
 
-    Methods raise TargetError and BackendError. Methods raise TargetError and BackendError.
-
-    `run_traffic` returns whether the traffic passed, and `is_as_learned` compares the state.
+    `run_traffic` runs the user's traffic, and returns whether it passed. `is_as_learned` returns
+    whether the application's state is as in the baseline runs. Methods raise TargetError and
+    BackendError.
     """
 
     def __init__(
@@ -54,11 +54,11 @@ class ComposeData:
 
     @property
     def forbids_reset(self) -> bool:
-        """Whether a reset would erase writes that may still be read back."""
+        """Whether the user's `reset` commands would erase writes that a test may read back."""
         return self._is_erased_by_reset and self._host.test.has_data
 
     def learn(self) -> None:
-        """Find the stores of x-straybit."""
+        """Find the stores that the description gives access to, and try the workload on each."""
         self._host.count_s3_servers()
         for store in find_object_store(self._host.s3_endpoints, LIVE):
             if self._can_keep_data(store):
@@ -86,7 +86,10 @@ class ComposeData:
             announce(store.path.early_loss)
 
     def _has_workers(self, clients: Store) -> bool:
-        """Return whether the commands of one service use a store, and its workers need time."""
+        """Return whether the user's `write` command goes through a service that stores data late.
+
+        That is so if its background workers need time before the data can be read from a store.
+        """
         services = self._host.services
         stores = set(filter(services.known_store, services.names))
         (node, *others), path = clients.nodes, clients.path
@@ -97,7 +100,7 @@ class ComposeData:
         return False
 
     def learn_application(self) -> None:
-        """Find the stores that stand for the application, once all its services work."""
+        """Set up the workloads that write through the application, once all its services work."""
         for store in self._deferred:
             self._add_application(store)
         services = self._host.services
@@ -125,7 +128,7 @@ class ComposeData:
         self.stores.append(store)
 
     def retire_topics(self) -> None:
-        """Give the next test a new topic in each store that is a broker."""
+        """Give the next test a new topic in each store that is a message broker."""
         for store in self.stores:
             store.topics.retire()
             store.adapt(())
@@ -133,13 +136,18 @@ class ComposeData:
     def _unused_name(self, name: str) -> str:
         """Return a name for a store that no other store has.
 
-        Logs tell stores apart by their names, and a group may be called S3.
+        The records of a workload tell stores apart by their names, and the user may have called a
+        group S3.
         """
         is_taken = any(store.name == name for store in self.stores)
         return f"the commands of {name}" if is_taken else name
 
     def admit(self, store: Store) -> None:
-        """Raise TargetError if the workload's writes to a store clash with `state` or `reset`."""
+        """Raise TargetError if the workload cannot use a store beside the user's own commands.
+
+        That is so if its writes change what `state` prints, or if a `reset` that the traffic needs
+        erases them.
+        """
         if not self._is_as_learned():
             raise TargetError(
                 f"{store.name}: the workload changes what `state` prints. "
@@ -149,7 +157,10 @@ class ComposeData:
             raise TargetError(NEEDS_RESET)
 
     def _can_keep_data(self, store: Store) -> bool:
-        """Return whether the reset spares a store, or the traffic can do without the reset."""
+        """Return whether the workload's data in a store can last for a whole test.
+
+        It can if the user's `reset` commands spare that store, or the traffic works without them.
+        """
         if not self._host.services.description.reset:
             return True
         if not rehearsal_for(store, LIVE).is_erased_by(self._start_over, SEED_TIMEOUT_S):

@@ -51,7 +51,10 @@ _ADVICE = {
 
 @dataclass(frozen=True)
 class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
-    """Runs the `commands` of one container, which are given by their keys. Thread-safe."""
+    """A store client that works by running the user's commands, such as `write`, in a container.
+
+    `commands` are by their keys in the description. Thread-safe.
+    """
 
     services: ComposeServices
     container: str
@@ -62,7 +65,10 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
 
     @override
     def add(self, key: str, value: bytes) -> None:
-        """Run `write` with the value as its id. The key is not stored, since the id tells it."""
+        """Store a value by running the user's `write` command with the value as `$ID`.
+
+        The key is not stored, since it can be derived from the value.
+        """
         self.run("write", ID=value.decode())
 
     @override
@@ -86,7 +92,10 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
         self.run("leader")
 
     def run(self, name: str, quoted: Mapping[str, str] | None = None, **words: str) -> str:
-        """Return what a command prints. `words` replace its variables, and `quoted` are set."""
+        """Run one of the user's data commands, such as `read`, and return its output.
+
+        `words` replace variables in its text, and `quoted` are set as environment variables.
+        """
         text = _with_variables(self.commands[name], **words)
         # A warning may name the very ids that the node has lost.
         is_read = name in ("read", "get")
@@ -102,7 +111,7 @@ class CommandConnection(KeyConnection, BatchReader, Deleter, LeaderQuery):
 
 
 def _with_variables(command: str, **variables: str) -> str:
-    """Return a command with its variables filled in, or exported if it does not name them.
+    """Fill variables such as `$ID` into a shell command, or export those that it does not name.
 
     Replacing the text also works inside single quotes, and in an image without a shell.
     """
@@ -124,7 +133,10 @@ def _commands_by_node(host: ComposeHost) -> dict[str, dict[str, str]]:
 
 
 def command_clients(host: ComposeHost) -> Store | None:
-    """Return one store for all nodes that have commands such as `write` and `read`."""
+    """Return a store whose clients run the user's commands, such as `write` and `read`.
+
+    It covers all nodes that have such commands. Return None if there are none.
+    """
     services = host.services
     description = services.description
     commands = _commands_by_node(host)

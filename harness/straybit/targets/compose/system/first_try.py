@@ -32,7 +32,8 @@ _PRINT_MISSING = 'for program in {}; do command -v "$program" >/dev/null || echo
 def check_text(model: Model, description: Description, *, skips_blanks: bool) -> dict[str, str]:
     """Check a description for the mistakes that show without any container.
 
-    Raise TargetError with all of them. Return a line for each service that stays untested.
+    Raise TargetError with all of them. Return a message for each service that stays untested
+    because its description still has a blank.
     """
     as_written = description_as_written(model)
     untested = blanks.find_untested(as_written, description.groups)
@@ -46,7 +47,11 @@ def check_text(model: Model, description: Description, *, skips_blanks: bool) ->
 
 
 def try_description(host: ComposeHost, *, skips_blanks: bool) -> None:
-    """Raise TargetError with every mistake that can be found before the nodes are healthy."""
+    """Try a description on the running containers, and raise TargetError with all its mistakes.
+
+    This finds only those that show before the nodes are healthy, such as a missing program or a
+    wrong login.
+    """
     missing = await_no_problems(
         partial(_find_missing_programs, host.services), LIVE, INSTALL_TIMEOUT_S, every_s=1.0
     )
@@ -59,7 +64,10 @@ def try_description(host: ComposeHost, *, skips_blanks: bool) -> None:
 
 
 def _await_login(store: DrivenStore, timeout_s: float) -> str:
-    """Return why a node does not answer its driver. A job may still be creating the user."""
+    """Wait until a driver can log in to all nodes of its store; return why it cannot, or "".
+
+    A one-off job may still be creating the user.
+    """
     began = LIVE.now()
     errors: dict[str, OSError] = {}
 
@@ -76,9 +84,9 @@ def _await_login(store: DrivenStore, timeout_s: float) -> str:
 
 
 def _find_blank_keys(host: ComposeHost) -> dict[str, str]:
-    """Return a line for each S3 endpoint that still has the placeholders for its keys.
+    """Return an error line for each S3 endpoint whose credentials are still the draft's blanks.
 
-    A test server may really have these keys, so they only count if it refuses them.
+    A test server may really have these credentials, so they only count if it refuses them.
     """
     endpoints = host.s3_endpoints
     words = " and ".join(blanks.BLANK_KEYS)

@@ -33,7 +33,10 @@ NO_SPACE = re.compile("no space left on device|ENOSPC", re.IGNORECASE)
 
 @contextmanager
 def explaining(fault: str) -> Iterator[None]:
-    """Name a fault in the block's refusal, and turn an error of the engine into InvalidTrial."""
+    """Add a disk fault's name to the errors raised in the block.
+
+    An error of the Docker engine becomes InvalidTrial.
+    """
     try:
         yield
     except VolumeRefusedError as error:
@@ -43,9 +46,9 @@ def explaining(fault: str) -> Iterator[None]:
 
 
 class ContainerDisks(NodeDisks):
-    """The private disks of the containers that one fault hits.
+    """The private disks of the containers that one disk fault, such as a power failure, hits.
 
-    The constructor raises FlipIdError, before any change, if they must not have the fault.
+    The constructor raises FlipIdError, before any change, if the fault must not be applied to them.
     """
 
     def __init__(
@@ -85,7 +88,7 @@ class ContainerDisks(NodeDisks):
         return self._disks.private.agent
 
     def _volumes_of(self, node: str) -> dict[str, str]:
-        """Return the mount point of each private volume of a node."""
+        """Return the mount point of each volume that a node has on a private disk."""
         mounts = self._mounts[container_of(node)]
         return {volume: point for point, volume in mounts.items() if volume}
 
@@ -181,10 +184,10 @@ class ContainerDisks(NodeDisks):
 
     @override
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
-        """Return a log line or an exit since a time that shows a full disk, or "".
+        """Describe a log line or an exit after `since` that shows a full disk, or return "".
 
-        With `is_alone`, a pattern in `checks` or `notices` counts too, unless it also matches
-        without a fault.
+        With `is_alone`, a line that matches one of the user's patterns in `checks` or `notices`
+        counts too, unless that pattern also matches without a fault.
         """
         description = self._services.description
         for name in self._disks.users_of(self._volumes):

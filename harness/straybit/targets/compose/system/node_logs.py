@@ -14,9 +14,9 @@ START_UP_S = 30.0
 
 
 class NodeLogs:
-    """Tells the usual lines of each node from new ones. Methods raise BackendError.
+    """Separates each node's usual log lines from those that are new after a fault.
 
-    `attached_at` is the Unix time from which the baseline runs count.
+    `attached_at` is the Unix time at which the baseline runs begin. Methods raise BackendError.
     """
 
     def __init__(self, services: ComposeServices, callers: CallerWatch, attached_at: float) -> None:
@@ -25,11 +25,11 @@ class NodeLogs:
         self._attached_at = self._learned_at = attached_at
 
     def end_baseline(self) -> None:
-        """Stop counting new lines as usual ones."""
+        """Mark the end of the baseline runs, so that later log lines no longer count as usual."""
         self._learned_at = self._services.clock.unix_now()
 
     def describe(self, check: str, node: str, *, since: float, event: str) -> str:
-        """Return what a node has logged since an event; see `describe_new_lines`."""
+        """Quote a node's log lines that are new after a fault, and suggest a pattern for them."""
         container = container_of(node)
         if container not in self._services.names:
             return ""
@@ -46,12 +46,12 @@ class NodeLogs:
         return "\n".join(self._services.application.quote_log(f"The log of {node} ends with:", id))
 
     def quote_since(self, dependent: str, since: float) -> str:
-        """Return what a dependent and the `callers` behind it have logged since a time."""
+        """Quote what a service and the callers that it calls have logged after the time `since`."""
         names = self._callers.behind(container_of(dependent))
         return "\n".join(quote_logs(self._services, names, since))
 
     def split(self, node: str, *, since: float) -> tuple[list[str], list[tuple[float, str]]]:
-        """Return what a node logs without a fault, and its lines since a time, with their times."""
+        """Return a node's usual log lines, and its lines after `since` with their times."""
         container = container_of(node)
         log = self._services.log(container) if container in self._services.names else []
         before = []

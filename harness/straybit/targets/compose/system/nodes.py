@@ -27,14 +27,21 @@ SAMPLE_INTERVAL_S = 0.25
 
 
 def compose_system(host: ComposeHost, send: Send | None, setup: SystemSetup) -> ComposeSystem:
-    """Return the system for a compose file: a cluster, or services driven by traffic."""
+    """Return the system that trials test for a compose application.
+
+    It is either a cluster whose nodes talk by themselves, or services that only talk when the
+    user's traffic runs.
+    """
     if host.services.description.describes_cluster or send is None:
         return ComposeNodes(host, send, setup)
     return ComposeSystem(host, send, setup)
 
 
 class ComposeNodes(ComposeSystem):
-    """The nodes of a cluster. Trials wait longer for their messages, and for their damage."""
+    """A compose application under test whose nodes talk by themselves, like a database cluster.
+
+    Trials wait longer for its messages, and for damage to show.
+    """
 
     sent_within_s = OWN_PACE_S
     _is_cluster = True
@@ -58,7 +65,7 @@ class ComposeNodes(ComposeSystem):
     @override
     @contextmanager
     def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
-        """Read the state in the background during the block, and pass each sample to `keep`.
+        """Read the nodes' state in the background during the block; pass each sample to `keep`.
 
         The nodes may overwrite a wrong value at any time.
         """

@@ -33,7 +33,10 @@ from straybit_faults.receipt import Receipt
 
 
 class ObservedApplication(InstrumentedSystem):
-    """The logs, the data, the gaps and the causes of an application. See `ComposeSystem`."""
+    """What a trial can read from a compose application without running its traffic.
+
+    That is its logs, its data, the gaps and the likely causes of harm. See `ComposeSystem`.
+    """
 
     backend: ComposeHost
 
@@ -118,7 +121,7 @@ class ObservedApplication(InstrumentedSystem):
 
     @override
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
-        """Return the containers without a log that could have reported a detection.
+        """Return the containers that could have detected a fault, but whose log is not kept.
 
         Any service that talks to others may verify a checksum.
         """

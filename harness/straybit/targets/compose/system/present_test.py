@@ -9,7 +9,10 @@ from straybit.chaos.trial.workloads import Workloads
 
 @dataclass(frozen=True, kw_only=True)
 class PresentTest:
-    """The test that uses the application now. The defaults hold before the first test."""
+    """What an application must know about the pytest test that is using it now.
+
+    The defaults apply before the first test.
+    """
 
     workloads: Workloads | None = None
     brings_clients: bool = False

@@ -24,10 +24,8 @@ START_POLL_S = 0.3
 class Readiness:
     """Waits until the nodes of an application work, and returns what is still wrong.
 
-    `within_s` can shorten the time that a start may take. `within_s` can shorten the time that a
-    start may take.
-
-    `try_uploads` returns the failures of S3. Methods raise BackendError.
+    `within_s` can shorten the time that a start may take. `try_uploads` returns the failures of
+    trial uploads to S3. Methods raise BackendError.
     """
 
     def __init__(
@@ -41,7 +39,10 @@ class Readiness:
         self._try_uploads = try_uploads
 
     def await_health(self, within_s: float = math.inf) -> tuple[str, ...]:
-        """Wait until all nodes are healthy and take uploads, or one of them is dead."""
+        """Wait until all nodes are healthy and accept S3 uploads; return any remaining problems.
+
+        This gives up early if a node has exited for good.
+        """
 
         def wait(timeout_s: float) -> tuple[str, ...]:
             return await_no_problems(
@@ -64,14 +65,17 @@ class Readiness:
             return wait(timeout_s - SILENT_WAIT_S)
 
     def _has_dead_node(self) -> bool:
-        """Return whether a container that has a health check is dead.
+        """Return whether a container that has a health check has crashed and stays down.
 
-        A container without any check of its health may be a job.
+        A container without any health check may be a one-off job.
         """
         return any(map(self._health.has_command, find_dead(self._services)))
 
     def await_restart(self) -> tuple[str, ...]:
-        """Wait for nodes that were all restarted. One may exit while its peers are down."""
+        """Wait until the nodes work after a restart of all; return any remaining problems.
+
+        A node may exit while its peers are down, and is then started again.
+        """
 
         def start_and_probe() -> Sequence[str]:
             if absent := self._health.absent():

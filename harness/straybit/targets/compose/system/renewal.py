@@ -14,7 +14,7 @@ from straybit.targets.compose.system.traffic_runs import TrafficRuns
 
 
 class Renewal:
-    """Starts the services that have exited, and resets the data."""
+    """Repairs an application between tests: starts the exited services, and resets the data."""
 
     def __init__(
         self,
@@ -33,13 +33,12 @@ class Renewal:
         self._is_cluster = is_cluster
 
     def run(self, replacement_s: float, *, has_waited: bool) -> bool:
-        """Bring the application back to its baseline, and return whether that has worked.
+        """Repair an application after a test, and return whether it is as in the baseline again.
 
-        Raises BackendError and ProxyError.
-
-        `replacement_s` is how long a new application would take. No repair gets longer.
-        If that is infinite, a second attempt also restarts the services that call others.
-        Otherwise, after a trial that `has_waited` in vain, only a start is worth another wait.
+        `replacement_s` is how long it would take to start a new application instead, and limits
+        each wait. If it is infinite, a second attempt also restarts the services that call others.
+        Otherwise, after a trial that `has_waited` in vain for a recovery, this only waits again if
+        it starts a container. Raises BackendError and ProxyError.
         """
         self._host.links.reset()
         within_s = replacement_s
@@ -57,9 +56,9 @@ class Renewal:
         return False
 
     def _reset(self, within_s: float) -> bool | None:
-        """Reset and run the traffic, and return whether the data is as in the baseline.
+        """Run the user's `reset` and traffic; return whether the data is as in the baseline.
 
-        Return None if a restart could help.
+        Return None if a restart of the services could help.
         """
         if self._is_cluster and self._readiness.await_health(within_s):
             return None

@@ -22,7 +22,10 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class ReplacementCheck:
-    """Checks each new container once, unless a trial or a timed repair has judged it."""
+    """Checks that the containers which a test has replaced outside its trials work.
+
+    Each is checked once, unless a trial or a timed repair has already judged it.
+    """
 
     def __init__(self, system: ComposeSystem) -> None:
         self._system = system
@@ -30,7 +33,7 @@ class ReplacementCheck:
         self._checked_at = LIVE.now()
 
     def __call__(self, workloads: WorkloadSet | None) -> None:
-        """Raise LateHarmError if a new container crashes, stays broken, or lacks writes."""
+        """Raise LateHarmError if a replaced container crashes, stays broken, or has lost writes."""
         trials = self._system.trials
         if not isinstance(trials, Trials):
             return

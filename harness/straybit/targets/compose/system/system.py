@@ -45,7 +45,7 @@ CALL_TIMEOUT_S = 300.0
 
 @dataclass(frozen=True, kw_only=True)
 class SystemSetup:
-    """How a compose application was started."""
+    """How a compose application was started for a test run, such as in place or as a copy."""
 
     has_own_function: bool = False
     """Whether the traffic is a function of the test, which can report the name of any check."""
@@ -65,7 +65,10 @@ _PLAIN_SETUP = SystemSetup()
 
 
 class ComposeSystem(ObservedApplication):
-    """The system of a compose file. `send` runs its traffic once; None if it has none."""
+    """A running compose application as the system that trials test.
+
+    `send` runs the user's traffic once, and is None if there is no traffic.
+    """
 
     steady_s = 0.0
     call_within_s = CALL_TIMEOUT_S
@@ -128,21 +131,24 @@ class ComposeSystem(ObservedApplication):
 
     @property
     def disks(self) -> CopyDisks:
-        """The volumes of the copy. A fault must call `require_copy` first."""
+        """The copy's volumes that disk faults may damage. Call `require_copy` first."""
         assert self.copy_disks is not None, "only a copy has disks that may be damaged"
         return self.copy_disks
 
     @property
     def is_spent(self) -> bool:
-        """Whether the system is a copy that the next test must not use."""
+        """Whether the tests run on a copy that may be damaged, so the next test needs a new one."""
         return self.copy_disks is not None and self.copy_disks.is_spent
 
     def learn(self) -> None:
-        """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
+        """Do the baseline runs, to learn what the application does without a fault.
+
+        Raises TargetError and BackendError.
+        """
         self.tainted_baseline = self._baseline.record()
 
     def note_disturbance(self) -> None:
-        """Forget that the traffic has passed, because a fault has begun or ended."""
+        """Record that a fault has begun or ended, so the user's traffic must pass again."""
         self._runs.note_disturbance()
         self._announce_if_blind()
 
@@ -175,20 +181,20 @@ class ComposeSystem(ObservedApplication):
             announce(untouched)
 
     def release_disks(self) -> None:
-        """End a test's faults of disks. A copy that they have damaged `is_spent` afterwards."""
+        """End a test's disk faults. If they have damaged the copy, no later test uses it."""
         if self.copy_disks is not None:
             self.copy_disks.release()
 
     def await_restart(self) -> Sequence[str]:
-        """Wait for nodes that were all restarted, and return what is still wrong."""
+        """Wait until the nodes work after a restart of all; return any remaining problems."""
         self.note_disturbance()
         self.backend.s3_endpoints.forget_bucket()
         return self._readiness.await_restart()
 
     def renew(self, replacement_s: float = math.inf, *, has_waited: bool = False) -> bool:
-        """Try to bring the application back to its baseline, and return whether that worked.
+        """Try to repair the application after a test; return whether it is as in the baseline.
 
-        See `Renewal`.
+        For the arguments, see `Renewal.run`.
         """
         copy = self._services.copy
         if self.is_spent or (copy and copy.has_data):  # a repair may not bring that back
@@ -200,7 +206,7 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """Record the traffic on the links of more flips, which `felt` needs."""
+        """Start recording the links of more flips, to see when a receiver gets the changed data."""
         self._watch_links(flips)
         self._services.restarts.close_gaps()
 
@@ -240,9 +246,10 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> list[HealthProbe]:
-        """Return the probes of the containers, their health, the traffic and the callers.
+        """Return the probes that tell whether the application works.
 
-        After a disruption, the traffic runs in each round, since one run may pass by luck.
+        They cover the containers, their health checks, the user's traffic and the callers. After a
+        disruptive fault, the traffic runs in each round of probes, since one run may pass by luck.
         """
         try_traffic = self._runs.try_again if is_disrupted else self._runs.try_once
         return [
@@ -255,7 +262,7 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def drive(self, link: str) -> Iterable[Answer]:
-        """Run the traffic once, and return its answers. It is the same for all links."""
+        """Run the user's traffic once, and return its results. It is the same for any `link`."""
         if not self._has_had_flips:
             # Before its first trial, a campaign cuts connections, which may make a service exit.
             if not self.backend.away():
@@ -266,7 +273,7 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def reread(self) -> Iterable[Answer]:
-        """Return the wrong answers that the traffic received during the recovery."""
+        """Return the wrong replies that the user's traffic has received during the recovery."""
         return self._runs.wrong_answers
 
     @override
@@ -275,12 +282,15 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def state(self) -> State:
-        """Return the lines of `state` that differ from those of baseline runs."""
+        """Run the user's `state` commands, and return the lines that differ from baseline runs."""
         return self._runs.read_state()
 
     @override
     def go_on(self) -> Iterator[Step]:
-        """Ask for one reading of the state, since an application's traffic is synchronous."""
+        """Yield once, so that a trial compares the state with the baseline a single time.
+
+        Once is enough, since an application's traffic is synchronous.
+        """
         yield None
 
     @override
@@ -295,7 +305,7 @@ class ComposeSystem(ObservedApplication):
         return f"{seen or 'none'}. To provoke the message, add `traffic` to x-straybit"
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver of a changed message next used or closed that connection."""
+        """Return when the receiver of a flipped message next used or closed that connection."""
         if receipt.in_datagram:
             return receipt.felt  # the proxy watches the receiver's socket
         self._events += self.backend.new_events()

@@ -9,18 +9,21 @@ from straybit.target import Answer
 
 
 class FailedCommand(Answer, frozen=True, kw_only=True):
-    """The answer of traffic that ran in the container `node`, and failed."""
+    """The result of a user's `traffic` command that has failed in the container `node`."""
 
     node: str
 
 
 def has_failed(answer: Answer) -> bool:
-    """Return whether a request got a wrong answer, or none."""
+    """Return whether a request of the user's traffic got a wrong reply, an error, or no reply."""
     return bool(answer.wrong or answer.noticed_by or answer.lost or answer.hung)
 
 
 def find_failures(answers: Iterable[Answer]) -> list[Problem]:
-    """Return a problem for each request that has failed. Its words come from the user's traffic."""
+    """Return a problem for each failed request in a run of the user's traffic.
+
+    Its text comes from that traffic's own output.
+    """
     problems = []
     for answer in filter(has_failed, answers):
         subject = answer.label if answer.error else answer.request
@@ -32,5 +35,5 @@ def find_failures(answers: Iterable[Answer]) -> list[Problem]:
 
 
 def describe_failure(answers: Iterable[Answer]) -> str:
-    """Describe the first failure in a traffic run. Return "" if the run passed."""
+    """Describe the first failure in a run of the user's traffic, or return "" if it passed."""
     return next(map(str, find_failures(answers)), "")

@@ -40,7 +40,7 @@ Send = Callable[[], Iterable[Answer]]
 
 @dataclass
 class _TrafficStatus:
-    """The results of the latest traffic runs."""
+    """What is known from the latest runs of the user's traffic, such as whether they passed."""
 
     is_settled: bool = True
     """Whether no request of a failed run, or from during a fault, can still be in flight."""
@@ -57,9 +57,11 @@ class _TrafficStatus:
 
 
 class TrafficRuns:
-    """The runs of one application's traffic. `send` is None if it has none.
+    """Runs the user's traffic and reads the application's state, without hiding any damage.
 
-    In a cluster, nodes also talk by themselves. `forbids_reset` protects the workload's data.
+    `send` runs the traffic once, and is None if there is none. With `is_cluster`, the nodes also
+    talk by themselves. `forbids_reset` says whether the user's `reset` would erase the workload's
+    data.
     """
 
     def __init__(
@@ -85,24 +87,24 @@ class TrafficRuns:
 
     @property
     def is_complete(self) -> bool:
-        """Whether a run has passed since the last reset."""
+        """Whether the user's traffic has passed since the data was last reset."""
         return self._status.is_complete
 
     @property
     def wrong_answers(self) -> Sequence[Answer]:
-        """The last wrong answers during the recovery."""
+        """The last wrong replies that the user's traffic has received during a recovery."""
         return self._status.wrong_answers
 
     def forget(self) -> None:
-        """Assume again that the latest run has passed, and that nothing has disturbed it."""
+        """Assume again that the user's traffic has passed, and that no fault has come since."""
         self._status = _TrafficStatus()
 
     def require_new_run(self) -> None:
-        """Let the application count as recovered only after another run has passed."""
+        """Count the application as recovered only after the user's traffic has passed again."""
         self._status.has_recovered = False
 
     def begin_trial(self) -> None:
-        """Forget what the earlier trials have shown, apart from any unfinished run."""
+        """Reset the status of the user's traffic for a new trial, except for an unfinished run."""
         self._status = _TrafficStatus(
             is_settled=self._status.is_settled,
             is_complete=self._status.is_complete,
@@ -110,7 +112,7 @@ class TrafficRuns:
         )
 
     def note_disturbance(self) -> None:
-        """Forget that the traffic has passed, because a fault has begun or ended."""
+        """Record that a fault has begun or ended, so the user's traffic must pass again."""
         self._status.is_settled = False
         self._status.is_exact = False
         self._status.was_disturbed = True
@@ -121,7 +123,7 @@ class TrafficRuns:
     # -- runs --------------------------------------------------------------------------------------
 
     def run(self) -> list[Answer]:
-        """Run the traffic once, without a reset."""
+        """Run the user's traffic once without resetting the data, and return its results."""
         answers = list(self._send())
         self.last_run_at = time.monotonic()
         # A wrong answer ends its request. After any other failure, the request may still be open.
@@ -131,11 +133,14 @@ class TrafficRuns:
         return answers
 
     def try_once(self) -> Sequence[Problem]:
-        """Run the traffic and return its failure, unless a run has passed since the last fault."""
+        """Run the user's traffic and return its failure, unless it passed since the last fault."""
         return [] if self._status.has_recovered else self.try_again()
 
     def try_again(self) -> Sequence[Problem]:
-        """Run the traffic, and return its failure, or the reasons why it must not run."""
+        """Run the user's traffic, and return its first failure, if any.
+
+        If the state shows damage that a run could overwrite, return that instead of running.
+        """
         if evidence := self.find_evidence():
             return evidence
         was_settled = self._status.is_settled
@@ -149,7 +154,7 @@ class TrafficRuns:
         return failures
 
     def reset_and_run(self) -> list[Answer]:
-        """Run the traffic once, after a reset if that hides no damage."""
+        """Run the user's traffic once, after the `reset` commands unless they would hide damage."""
         status = self._status
         # Once a fault has begun, a reset that prepares no traffic could only hide a loss.
         needs_reset = self.has_traffic or not status.was_disturbed
@@ -168,11 +173,11 @@ class TrafficRuns:
     # -- the state ---------------------------------------------------------------------------------
 
     def golden(self) -> State:
-        """Return the state as it reads without damage: no differences for any service."""
+        """Return the application's state as it reads without damage: no lines differ anywhere."""
         return {service: {} for service in self._services.baseline_states}
 
     def read_state(self) -> State:
-        """Return the lines of `state` that differ from those of baseline runs."""
+        """Run the user's `state` commands, and return the lines that differ from baseline runs."""
         status = self._status
         # After a reset, a node that rejects a message may get its line from a later one.
         may_lag = self._is_cluster and bool(self._services.description.reset)
@@ -187,15 +192,15 @@ class TrafficRuns:
         return self._state.latest if self._state.age_s < RECENT_STATE_S else self.read_state()
 
     def find_evidence(self) -> Sequence[Problem]:
-        """Return each difference in the state that the traffic could overwrite.
+        """Return the damage in the application's state that another run of traffic could hide.
 
-        A `state` command may fail just because a value is wrong or lost.
+        A `state` command may fail just because a value is wrong or lost, so that counts, too.
         """
         reading = compare_states(self.golden(), self._recent_state())
         return reading.failures if reading.wrong or self._status.is_complete else ()
 
     def lacks_lines(self) -> bool:
-        """Return whether a service lacks a line of its baseline that may yet arrive."""
+        """Return whether a service's `state` output lacks a baseline line that may yet arrive."""
         return any(isinstance(facts, Lacking) for facts in self._recent_state().values())
 
     def is_damaged(self) -> bool:
@@ -203,13 +208,19 @@ class TrafficRuns:
         return any(self._recent_state().values())
 
     def is_as_learned(self) -> bool:
-        """Return whether the state is as in the baseline, after a wait for missing lines."""
+        """Return whether the application's state is as in the baseline runs.
+
+        This first waits briefly for data that is still missing.
+        """
         self.forget()
         LIVE.wait_until(lambda: not self.lacks_lines(), QUIET_S)
         return not self.is_damaged()
 
     def sample(self, keep: Callable[[State], None], *, min_age_s: float) -> None:
-        """Pass the state to `keep` between two runs, unless it was read very recently."""
+        """Read the application's state and pass it to `keep`, unless it was read very recently.
+
+        This waits for any reset of the data, and for the traffic that follows it.
+        """
         with self._resetting:
             if self._state.age_s > min_age_s:
                 keep(self._state.sample(ExpectedLines(all_in_time=False)))

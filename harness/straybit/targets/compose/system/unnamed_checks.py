@@ -28,9 +28,9 @@ _PLACEHOLDER = "PATTERN"
 
 
 def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
-    """Yield advice on patterns for `checks`, about one receiver and one damaged node.
+    """Yield advice on log patterns to add to `checks`, from lines that a trial's faults caused.
 
-    Raises BackendError.
+    It covers at most one receiver of flips, and one node with bit rot. Raises BackendError.
     """
     findings = TrialFindings(history)
     description = host.services.description
@@ -56,9 +56,10 @@ def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
 
 
 def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: bool) -> list[str]:
-    """Return advice on a pattern for the lines that a node logged after changed messages.
+    """Suggest a pattern for `checks` from the lines that a node logged after flipped messages.
 
-    Other faults cause new lines too, so one that names no damage counts only if `is_calm`.
+    Other faults cause new lines too, so one that names no damage counts only if there were none, as
+    `is_calm` says.
     """
     before, after = host.logs.split(node, since=min(times))
     lines = []
@@ -70,7 +71,7 @@ def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: 
 
 
 def _for_file(host: ComposeHost, receipt: RotReceipt) -> list[str]:
-    """Return advice on a pattern for the lines that a node logged after bit rot.
+    """Suggest a pattern for `checks` from the lines that a node logged after bit rot.
 
     A node that restarts complains about many things, so a line must name damage or the file.
     """
@@ -93,6 +94,6 @@ def _suggest(
 
 
 def _free_name(name: str, checks: Mapping[str, str]) -> str:
-    """Return a name for a new check that replaces none of the user's patterns."""
+    """Return a name for a suggested entry of `checks` that the user has not already used."""
     names = itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
     return next(free for free in names if checks.get(free, _PLACEHOLDER) == _PLACEHOLDER)

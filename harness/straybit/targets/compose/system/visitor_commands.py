@@ -24,7 +24,7 @@ MAX_WRITTEN_BYTES = 32 * 1024
 
 
 class CommandClient(ApplicationClient):
-    """A pair of the visitor's commands."""
+    """A client that writes through the application with the visitor's `write` and `read`."""
 
     starts_processes = True
     advice = (
@@ -85,7 +85,7 @@ class CommandClient(ApplicationClient):
 def command_pairs(
     services: ComposeServices, description: Description
 ) -> dict[str, ApplicationClient]:
-    """Return the client of each pair of the visitor's commands, by its node."""
+    """Return a client for each pair of `write` and `read` commands of the visitor, by node name."""
     clients: dict[str, ApplicationClient] = {}
     for node in filter(services.is_visitor, description.write):
         commands = {"write": description.write[node], "read": description.read[node]}
@@ -96,7 +96,10 @@ def command_pairs(
 def store_of(
     node: str, client: ApplicationClient, keeps_data_s: float | None
 ) -> tuple[Store, VisitorPair]:
-    """Return the store that a client stands for, and its only connection."""
+    """Present a client of the application as a store for the workload.
+
+    Return that store, and its only connection.
+    """
     pair = EditingPair(client) if client.edits else VisitorPair(client)
     read = Kind.GET if pair.reads_singly else Kind.SCAN
     store = Store(

@@ -42,12 +42,11 @@ MIN_TRACED_BYTES = 5
 
 
 class VolumeRot(FileDamage):
-    """The damage of one `BitRot` to a file in a container's volumes.
+    """Applies one bit rot fault to a file in a container's volumes, and reads the damaged data.
 
-    The constructor raises FlipIdError, before any change, if the cluster must not have it. Raises
-    FlipIdError, before any change, if the cluster must not have it.
-
-    The clients of `routes` must not verify what they download: the server is on trial.
+    The constructor raises FlipIdError, before any change, if the fault must not be applied to this
+    cluster. The S3 clients of `routes` must not verify what they download, since it is the server
+    that is tested.
     """
 
     _file: DamagedFile
@@ -130,7 +129,7 @@ class VolumeRot(FileDamage):
 
     @contextmanager
     def _naming_holders(self, data: StoredData) -> Iterator[None]:
-        """Replace the advice of a refusal if the data is on other nodes, and not on this one."""
+        """If bit rot is refused in the block, add to the error which other nodes have the data."""
         try:
             yield
         except VolumeRefusedError as error:
@@ -222,9 +221,9 @@ class VolumeRot(FileDamage):
         return unique.layout.is_queue and len(nodes) > 1 and self._host.node_of(self.node) in nodes
 
     def _why_unchecked(self, readers: set[str], written: Sequence[UniqueValues]) -> str:
-        """Return why the `readers` would not show the damage, or an empty string.
+        """Return why no read through the nodes in `readers` would show a node's bit rot, or "".
 
-        A gateway reads from all nodes.
+        A gateway counts as reading from all nodes.
         """
         names = {self.node, self._host.node_of(self.node)}
         has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())
@@ -250,7 +249,7 @@ class VolumeRot(FileDamage):
 
     @override
     def read(self) -> list[RotRead]:
-        """Read the damaged data through each node that was not stopped on purpose."""
+        """Read the data hit by bit rot through each node that was not stopped on purpose."""
         skipped = set(filter(self._services.is_down_on_purpose, self._services.names))
         reads = []
         for reader in self._readers:
@@ -286,7 +285,7 @@ class VolumeRot(FileDamage):
 
     @override
     def read_without_node(self) -> list[RotRead]:
-        """Read the damaged data through the other nodes, while the damaged one is stopped.
+        """Read the data hit by bit rot through the other nodes, with the damaged one stopped.
 
         Of a gateway, only wrong reads count, since it has no data of its own that it could lack.
         """

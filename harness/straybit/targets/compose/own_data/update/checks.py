@@ -18,7 +18,7 @@ _ITEM = "value"
 
 
 class SqliteHome(NamedTuple):
-    """The kind of storage of an SQLite file, and whether the update has discarded that."""
+    """Where an SQLite file is stored, such as in a volume, and whether an update discarded that."""
 
     place: Place
     is_discarded: bool = False
@@ -26,9 +26,10 @@ class SqliteHome(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateChecks:
-    """A builder of the checks of an update from a comparison of values. It does no I/O.
+    """Turns a comparison of the data before and after an update into results for the report.
 
-    `accepted` are the names in `accept_gaps`.
+    There is one for each store, SQLite file and container. `accepted` are the names in
+    `accept_gaps`. This does no I/O.
     """
 
     comparison: ValueComparison
@@ -36,11 +37,11 @@ class UpdateChecks:
     homes: Mapping[Database, SqliteHome]
 
     def of_store(self, store: str) -> OwnDataCheck:
-        """Return the check of all databases of a store."""
+        """Return what an update has done to the data in all databases of a store."""
         return self._check(store, lambda one: one.owner == store and not one.is_file)
 
     def of_sqlite(self, database: Database) -> OwnDataCheck:
-        """Return the check of one SQLite file."""
+        """Return what an update has done to the data in one SQLite file."""
         check = self._check(f"{database.owner}:{database.name}", database.__eq__)
         assert check.update is not None
         home = self.homes[database]
@@ -53,7 +54,7 @@ class UpdateChecks:
         return replace(check, service=service_of(database.owner), update=update)
 
     def of_files(self, check: OwnDataCheck) -> OwnDataCheck:
-        """Return the check of a container's files, marked as that of an update."""
+        """Mark the result of comparing a container's files as one that belongs to an update."""
         return replace(check, update=UpdateCheck(accepted=self.accepted))
 
     def _check(self, store: str, is_own: Callable[[Database], bool]) -> OwnDataCheck:

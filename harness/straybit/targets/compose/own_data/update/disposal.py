@@ -26,13 +26,17 @@ _MANIFEST = re.compile(r"staticfiles\.json|\.sprockets-manifest.*\.json|\.?manif
 class UpdateDisposal(Disposal):
     """The rules that decide whether the files that an update has changed are harm.
 
-    `whereabouts` has the most lasting place of each digest after the update.
+    `whereabouts` says for each content hash where such a file is stored after the update. Of
+    several places, it has the most lasting one.
     """
 
     whereabouts: Mapping[str, Place]
 
     def find_fates(self) -> Iterator[tuple[str, FileFate]]:
-        """Yield each file that is not as it was. The bytes of a `MOVED` one are elsewhere."""
+        """Yield each file that an update has changed or lost, and what became of it.
+
+        A file counts as `MOVED` if its bytes are now somewhere else.
+        """
         fates = dict.fromkeys(filter(self._was_rewritten, self.before.resting), FileFate.REWRITTEN)
         fates.update(super().find_fates())
         for path, fate in fates.items():
@@ -40,7 +44,10 @@ class UpdateDisposal(Disposal):
             yield path, FileFate.MOVED if is_elsewhere else fate
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
-        """Return the ruling on a changed file, or a question if that needs a restart's trace."""
+        """Decide whether a file that an update has lost or changed is harm.
+
+        Return a `Question` instead if that needs a `trace` of the files that a restart uses.
+        """
         if fate is FileFate.MOVED:
             return Ruling()
         if self._is_of_program(path) and not self.must_keep(path):
@@ -56,9 +63,9 @@ class UpdateDisposal(Disposal):
         return self.whereabouts.get(self.before.census.digests.get(path) or "")
 
     def _is_kept_elsewhere(self, path: str) -> bool:
-        """Return whether a file's bytes are now in another place that lasts as long.
+        """Return whether an update has moved a file's bytes to a place that lasts as long.
 
-        A file from a volume must be in one again. Without a digest, only a rename shows.
+        A file from a volume must be in one again. Without a content hash, only a rename shows.
         """
         census = self.before.census
         if not census.digests.get(path):
@@ -74,7 +81,7 @@ class UpdateDisposal(Disposal):
         return not has_same_size or census.digests.get(path) != self.after.digests.get(path)
 
     def _rule_on_rewritten(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Rule on a file into which the update has written other bytes.
+        """Decide whether it is harm that an update has overwritten a file with other bytes.
 
         A file that each start writes may still have lost most of its content.
         """
@@ -90,7 +97,7 @@ class UpdateDisposal(Disposal):
         return Ruling(why_unread="straybit does not know its format")
 
     def _is_of_program(self, path: str) -> bool:
-        """Return whether a file is a copy of one in the old image, or a bundler has made it."""
+        """Return whether a file is program code: a copy from the old image, or a bundled asset."""
         shipped = self.before.census.shipped
         source = _ADDED_BY_BUNDLER.sub("", path)
         if path in shipped or source in shipped:
@@ -112,12 +119,15 @@ class UpdateDisposal(Disposal):
         return {(basename(path), status.size) for path, status in self._changed.items()}
 
     def _was_renamed(self, path: str) -> bool:
-        """Return whether a file without a digest was renamed.
+        """Return whether an update has renamed a file whose content was not hashed.
 
-        Many files may have the same size and time, so a digest is better evidence.
+        Many files may have the same size and time, so a hash is better evidence.
         """
         return not self.before.census.digests.get(path) and super()._was_renamed(path)
 
     def _is_tidied_at_each_start(self, collection: str) -> bool:
-        """Return False: a migration has deleted the files, unless a restart shows otherwise."""
+        """Return False, since files that vanish in an update are not assumed to be routine cleanup.
+
+        A migration has deleted them, unless another restart shows otherwise.
+        """
         return False

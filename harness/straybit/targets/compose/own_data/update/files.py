@@ -24,7 +24,7 @@ REQUEST_FILES = 10_000
 
 
 def study_before(reader: FileReader, census: Census) -> Census:
-    """Return a census with all digests, and with the files that are copies from the image."""
+    """Hash a container's files before an update, and mark those that are copies from its image."""
     digests = _hash_all(reader, census, census.files)
     by_likeness = defaultdict(list)
     for path in digests:
@@ -37,7 +37,7 @@ def study_before(reader: FileReader, census: Census) -> Census:
 
 
 def study_after(reader: FileReader, census: Census, before: Census | None) -> Census:
-    """Return a census with all digests. A file with its old size and time has its old digest."""
+    """Hash a container's files after an update, reusing hashes if size and time are unchanged."""
     digests = {}
     if before is not None:
         unchanged = (path for path, now in census.files.items() if before.files.get(path) == now)
@@ -68,7 +68,7 @@ def _split(paths: Iterable[str], census: Census) -> Iterator[list[str]]:
 
 
 def list_new_digests(before: Iterable[Census], after: Iterable[Census]) -> set[str]:
-    """Return the digests that only the files after an update have."""
+    """Return the content hashes of the files that only exist after an update."""
     old = {digest for census in before for digest in census.digests.values()}
     return {one for census in after for one in census.digests.values() if one and one not in old}
 
@@ -76,7 +76,10 @@ def list_new_digests(before: Iterable[Census], after: Iterable[Census]) -> set[s
 def locate_digests(
     before: Iterable[Census], after: Iterable[Census], inventory: Inventory
 ) -> Mapping[str, Place]:
-    """Return the most lasting place that has the bytes of each file. A cache keeps nothing."""
+    """Return for each file's content hash the most lasting place that has it after an update.
+
+    A copy in a cache does not count.
+    """
     places: dict[str, Place] = {}
     for census in after:
         conventions = Conventions(census.files)

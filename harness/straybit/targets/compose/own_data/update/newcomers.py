@@ -27,7 +27,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 
 @dataclass(frozen=True)
 class Newcomer:
-    """A running container of a new service, and the known `store` in it, if any."""
+    """A running container of a service that an update has added, and its known `store`, if any."""
 
     services: ComposeServices
     name: str
@@ -36,12 +36,15 @@ class Newcomer:
 
     @property
     def has_values(self) -> bool:
-        """Whether the new service is an SQL store whose values straybit can read."""
+        """Whether a service that an update has added is an SQL store that straybit can read."""
         kind = self.store.kind if self.store else ""
         return bool(kind) and issubclass(driver_for(kind), ValueReader)
 
     def add_values(self, inventory: Inventory) -> None:
-        """Add the store's tables to an inventory, with the first suggested login that works."""
+        """Read the tables of a store that an update has added, and put them into `inventory`.
+
+        This uses the first of the store's usual logins that works.
+        """
         reason = "it has no login that straybit knows"
         for node in self._list_nodes():
             connect = partial(_connect, node)
@@ -74,7 +77,7 @@ def _connect(node: StoreNode[Any], _name: str, timeout_s: float) -> Driver[Any, 
 
 
 def find_newcomers(services: ComposeServices, old_names: Collection[str]) -> Iterator[Newcomer]:
-    """Yield the running containers that have none of the old names. Raises EngineError."""
+    """Yield the running containers that an update has added. Raises EngineError."""
     application = services.application
     for name, summary in application.by_name().items():
         is_new = name not in old_names and summary.state == "running"

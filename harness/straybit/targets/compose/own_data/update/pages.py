@@ -13,14 +13,17 @@ from straybit.targets.compose.description.callers import Page
 
 
 class ServicePage(NamedTuple):
-    """A `page` of the `get` of a `service`."""
+    """A service, and one of the web pages that the description lists for it under `get`."""
 
     service: str
     page: Page
 
 
 def visit_pages(services: ComposeServices) -> dict[ServicePage, PageText]:
-    """Return the text of each page that works. The probes of the callers judge the others."""
+    """Fetch the text of each of the callers' web pages that works.
+
+    Pages that fail are left to the callers' probes.
+    """
     client = PageClient(services)
     texts = {}
     for service, settings in services.description.callers.items():

@@ -38,9 +38,9 @@ def read_values(
     *,
     earlier: Inventory | None = None,
 ) -> Inventory:
-    """Return the values in some stores and SQLite files. The inventory has any errors.
+    """Read all values in the given SQL stores and SQLite files, and return them with any errors.
 
-    An `earlier` one may save time, if there has been no update since.
+    An `earlier` result may save time, if there has been no update since.
     """
     inventory = Inventory(earlier=earlier)
     for add_values in stores:

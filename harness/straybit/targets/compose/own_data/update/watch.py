@@ -53,17 +53,23 @@ Study = Callable[[str, FileReader, Census], Census]
 
 
 class ApplicationFiles(Protocol):
-    """The part of `ApplicationData` that an update uses."""
+    """The access to an application's files that the check of an update needs.
+
+    `ApplicationData` implements it.
+    """
 
     def take_censuses(self, names: Sequence[str], *, study: Study) -> Censuses:
-        """List the files of some containers."""
+        """List the files of each container; for one that cannot be listed, return the reason."""
 
     def watch_files(self, name: str, census: Census | str) -> FileWatch:
-        """Return the watch of one container's files."""
+        """Return an object that compares one container's files with the listing `census`."""
 
 
 class ApplicationUpdate:
-    """An `UpdateWatch` of the `stores` and of the containers `names`, which it reads at once."""
+    """Compares an application's data before and after an update; implements `UpdateWatch`.
+
+    The constructor reads the `stores`, and the files of the containers `names`.
+    """
 
     def __init__(
         self,
@@ -90,7 +96,7 @@ class ApplicationUpdate:
         self._read_at = LIVE.now()
 
     def keep_resting(self) -> None:
-        """Read the values and pages again before the update, and keep those that are unchanged."""
+        """Read the rows and web pages again before an update; only stable ones must survive it."""
         LIVE.pause(max(0.0, self._read_at + REST_S - LIVE.now()))
         again = visit_pages(self._services)
         self._pages = {at: text.meet(again[at]) for at, text in self._pages.items() if at in again}
@@ -101,7 +107,10 @@ class ApplicationUpdate:
         self._baseline = Baseline.of(first, second, watched_s=watched_s)
 
     def compare(self, *, has_recovered: bool) -> list[OwnDataCheck]:
-        """Look for the old values and files everywhere, and return a check for each source."""
+        """After an update, search the whole application for its earlier values and files.
+
+        Return a result for each store, SQLite file and container that had some.
+        """
         if has_recovered:
             self._await_rest()
         views = list(self._view_pages())  # a first request may create a database
@@ -144,7 +153,7 @@ class ApplicationUpdate:
         return study_after(reader, census, self._before.get(name))
 
     def _list_databases(self, censuses: Mapping[str, Census]) -> list[Database]:
-        """Return the SQLite files, apart from those in caches."""
+        """Return the SQLite files in the containers' file listings, apart from those in caches."""
         databases = []
         for name, census in censuses.items():
             settings = self._services.description.own_data.get(service_of(name), OwnDataSettings())
@@ -186,7 +195,7 @@ class ApplicationUpdate:
     # -- experiments -------------------------------------------------------------------------------
 
     def _list_started(self) -> list[FileWatch]:
-        """Return the watches of those containers that the update has started."""
+        """Return the file comparisons of those containers that an update has started."""
         started = []
         for name, watch in self._watches.items():
             with suppress(BackendError):
@@ -196,7 +205,7 @@ class ApplicationUpdate:
 
     @waiting_for("the updated application to come to rest", MAX_BUSY_S)
     def _await_rest(self) -> None:
-        """Wait until the started services and the stores are idle.
+        """Wait until the services that an update has started, and all stores, are idle.
 
         A store is busy while a service waits for one of its statements.
         """
