@@ -30,18 +30,19 @@ _EVIDENCE: WeakKeyDictionary[TrialFailed, _Evidence] = WeakKeyDictionary()
 def blame_harm(
     failure: TrialFailed, history: TrialHistory, *, limit_s: float | None = None
 ) -> TrialFailed:
-    """Note that a failure is about the harm in a history, and return it.
+    """Mark a test failure as caused by the harm in a trial's history, and return the failure.
 
-    No test can accept any other failure, such as a broken promise. `limit_s` is for the recovery.
+    A test can accept only such failures as risks, and no others, such as a broken promise.
+    `limit_s` is the time limit for the recovery.
     """
     _EVIDENCE[failure] = _Evidence(history, limit_s)
     return failure
 
 
 def risks_behind(failure: TrialFailed) -> list[Risk]:
-    """Return the kinds of harm behind a failure.
+    """Return the kinds of harm, such as lost writes, that caused a test failure.
 
-    A trial that has not run to its end may have had more.
+    The list is empty for a trial that has not run to its end, since it may have had more.
     """
     evidence = _EVIDENCE.get(failure)
     if evidence is None or evidence.history.ended is None:
@@ -55,7 +56,10 @@ def history_behind(failure: TrialFailed) -> TrialHistory:
 
 
 def parse_risks(names: Iterable[str]) -> Iterator[Risk]:
-    """Yield the risks of these names. Raises UnknownCheckError."""
+    """Yield the `Risk` for each name that a test has given, such as `lost writes`.
+
+    Raises UnknownCheckError.
+    """
     known = list(map(str, Risk))
     for name in names:
         if name not in known:
@@ -65,7 +69,7 @@ def parse_risks(names: Iterable[str]) -> Iterator[Risk]:
 
 
 def is_accepted(failure: TrialFailed, accepted: Collection[Risk]) -> bool:
-    """Return whether a failure is only about these risks."""
+    """Return whether a test failure was caused only by kinds of harm that the test accepts."""
     risks = risks_behind(failure) if accepted else []
     return bool(risks) and all(risk in accepted for risk in risks)
 
@@ -76,7 +80,7 @@ def unaccepted_risks(failure: TrialFailed, accepted: Collection[Risk]) -> list[R
 
 
 def advise(failure: TrialFailed, system: System, accepted: Collection[Risk]) -> Iterator[Advice]:
-    """Yield the causes of the harm behind a failure, and lines on how to accept it."""
+    """Yield advice for a test failure: the causes of its harm, and how to accept that risk."""
     if not (new := unaccepted_risks(failure, accepted)):
         return
     if accepted:

@@ -12,7 +12,10 @@ from straybit.waiting import waiting_for
 
 
 def run_aftershock(observer: Observer) -> None:
-    """Cause the system's aftershock, unless the faults had a visible effect that has passed."""
+    """End a trial with an ordinary event, such as a restart, that reveals hidden damage.
+
+    Skip the event if the faults had a visible effect that has passed.
+    """
     history = observer.history
     system = observer.subject.system
     clock = observer.subject.clock

@@ -34,9 +34,10 @@ def await_owed(
     name: str = AUDIT_PROBE,
     every_s: float = AUDIT_INTERVAL_S,
 ) -> list[ProbeRound]:
-    """Call `read` until nothing is pending, and return each pass as a round of probes.
+    """Repeat a check of the system until nothing is left to wait for, or the time is up.
 
-    Its argument says whether the pass began after all `deadlines`, so that it must come to an end.
+    Return the result of each call of `read` as a round of probes.
+    `read` is told whether the call began after all `deadlines`, and must then end the wait.
     """
     clock = observer.subject.clock
     rounds = []
@@ -52,9 +53,11 @@ def await_owed(
 
 
 def audit_data(observer: Observer, *, since: float, budget_s: float, probing: Deadline) -> None:
-    """Probe the other kinds of operation of the workloads, and read all their data.
+    """Read back all data after a trial's faults, to find lost or changed writes.
 
-    The nodes have `budget_s` from the time `since` to catch up, and `probing` to take every kind.
+    First probe the kinds of operation that the workloads have not shown to work again.
+    The nodes have until the deadline `probing` to accept every kind.
+    They have `budget_s` from the time `since` to catch up with the data.
     A wait for them is part of the recovery.
     """
     if observer.workloads is None and not (observer.data_watches or observer.update_watch):
@@ -108,7 +111,7 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
 def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:
     """Wait until the other nodes have taken over from one that refuses a damaged file.
 
-    The probes do not, because a node that refuses a file never recovers.
+    The probes do not wait for that, because a node that refuses a file never recovers.
     """
     down = {rot.receipt.node for rot in observer.history.rot if rot.is_down}
     checks = [workload.watch_survivors(down) for workload in SurvivorWatcher.among(workloads)]
@@ -131,7 +134,10 @@ def _await_duties(
 
 
 def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
-    """Read the data of the `pending` workloads, and remove those that are done."""
+    """Read back the data of the `pending` workloads once, and return what is still missing.
+
+    Remove the workloads that need no further reads from that list.
+    """
     results = on_each_store(lambda workload: workload.read_owed(audit, is_late=is_late), pending)
     is_pending = [owed.is_pending for owed in results]
     pending[:] = itertools.compress(pending, is_pending)
@@ -144,7 +150,7 @@ def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
 
 
 def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> None:
-    """Read back the S3 objects that the traffic and the test have written.
+    """Read back the S3 objects that straybit and the test have uploaded during a trial.
 
     An outdated object has `budget_s` to catch up.
     """
@@ -168,9 +174,10 @@ def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> N
 
 
 def _keep_catching_up(observer: Observer, rounds: Sequence[ProbeRound]) -> None:
-    """Add the audit's passes to the recovery's probes, if the data has caught up.
+    """Count the time that the data took to catch up after a fault as part of the recovery.
 
-    If data is still overdue, its checker tells why.
+    To do so, add the `rounds` that read the data back to the recovery's probes.
+    If data is still overdue, add nothing: its checker tells why.
     """
     probes = observer.history.probes
     if observer.stage is TrialStage.RECOVERY and not (probes[-1].problems or rounds[-1].problems):

@@ -16,9 +16,9 @@ and `staged` from the first stage of the restore.
 
 
 def parse_budget(text: str) -> tuple[str, float]:
-    """Parse `recovered=1m` or `detected=800ms`; a number without a unit is in seconds.
+    """Parse a time budget, such as `recovered=1m`, into its name and its seconds.
 
-    Raises ValueError.
+    A number without a unit is in seconds. Raises ValueError.
     """
     name, _, duration = text.strip().partition("=")
     if name not in BUDGETS or not is_duration(duration):
@@ -45,7 +45,10 @@ def budgets_with(changes: Iterable[str] | Mapping[str, float] = ()) -> dict[str,
 
 
 def _expand_bare_durations(changes: Iterable[str]) -> Iterator[str]:
-    """Replace `10ms` with `detected=10ms`, `recovered=10ms` and `staged=10ms`."""
+    """Expand each duration without a name to one setting for each time budget.
+
+    For example, `10ms` becomes `detected=10ms`, `recovered=10ms` and `staged=10ms`.
+    """
     for text in changes:
         if is_duration(text):
             yield from (f"{name}={text.strip()}" for name in BUDGETS)
@@ -54,7 +57,7 @@ def _expand_bare_durations(changes: Iterable[str]) -> Iterator[str]:
 
 
 def wait_for(budgets: Mapping[str, float], name: str, slow_motion: int = 1) -> float:
-    """Return how long to wait for a phase.
+    """Return how many seconds to wait for what a budget limits, such as a recovery.
 
     The wait is never shorter than the default budget, so that an overrun can still be measured.
     """
@@ -62,7 +65,7 @@ def wait_for(budgets: Mapping[str, float], name: str, slow_motion: int = 1) -> f
 
 
 def format_budgets(budgets: Mapping[str, float]) -> list[str]:
-    """Return the budgets that are not the default, each as `parse_budget` accepts it."""
+    """Format the time budgets that differ from their defaults as text, such as `recovered=9s`."""
     return [
         f"{name}={_format_seconds(value)}s"
         for name, value in sorted(budgets.items())
@@ -71,7 +74,10 @@ def format_budgets(budgets: Mapping[str, float]) -> list[str]:
 
 
 def replay_options(backend: str, seed: int, budgets: Mapping[str, float]) -> list[str]:
-    """Return the options that all replay commands share. A user's target has no `backend`."""
+    """Return the command-line options for the backend, seed and budgets of a trial to replay.
+
+    A user's target has no `backend`.
+    """
     options = ["--backend", backend] if backend else []
     options += ["--seed", str(seed)]
     for budget in format_budgets(budgets):
@@ -85,7 +91,7 @@ def _format_seconds(value: float) -> str:
 
 
 def to_seconds(within_s: float | str) -> float:
-    """Return the seconds in the argument `within_s`: a number, or text such as `"10ms"`.
+    """Convert a time limit, given as a number or as text such as `"10ms"`, to seconds.
 
     Raises ValueError for text that is not a duration.
     """
@@ -98,7 +104,7 @@ def to_seconds(within_s: float | str) -> float:
 
 
 def find_budget(budget: str, budgets: Mapping[str, float]) -> float:
-    """Return the seconds in the argument `budget`: a name in `budgets`, or a duration.
+    """Return the seconds of a time budget, given by its name or as a duration such as `"2s"`.
 
     Raises UnknownCheckError if it is neither.
     """

@@ -31,7 +31,10 @@ def require_workload(history: TrialHistory, method: str) -> None:
 
 
 def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[[], None]) -> None:
-    """Wait until writes succeed steadily, or it is too late. Call `meanwhile` while waiting."""
+    """Wait until writes succeed steadily during a fault, or the time limit has passed.
+
+    Call `meanwhile` while waiting.
+    """
     history = observer.history
     clock = observer.subject.clock
 
@@ -56,7 +59,10 @@ def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[
 
 
 def check_available(history: TrialHistory, within_s: float, *, until: float) -> None:
-    """Raise TrialFailed or InvalidTrial unless writes succeeded from `within_s` to `until`."""
+    """Check that writes succeeded again within `within_s` seconds of a fault's start.
+
+    They must have kept succeeding up to the time `until`. Raises TrialFailed or InvalidTrial.
+    """
     fault_at = fault_began_at(history)
     lasted_s = until - fault_at
     for store in _stores_with_spared_nodes(history):
@@ -90,7 +96,10 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
 
 
 def expect_dependents(observer: Observer, within_s: float) -> None:
-    """Raise TrialFailed or InvalidTrial unless the dependents work in time during the faults."""
+    """Check that the services which use the stores work again in time, while the faults last.
+
+    Raises TrialFailed or InvalidTrial.
+    """
     history, clock = observer.history, observer.subject.clock
     if not set(history.dependents).difference(map(short_name, observer.cut_off())):
         raise UnsupportedError(

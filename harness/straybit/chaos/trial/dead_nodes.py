@@ -20,7 +20,7 @@ from straybit.chaos.workload.capabilities import SpotChecker
 
 
 class DeadNodeWatch:
-    """A tracker of the nodes that die during one wait, which records them in the history."""
+    """Finds the nodes that go down for good during a wait, and records them in the history."""
 
     def __init__(self, observer: Observer) -> None:
         self._observer = observer
@@ -28,12 +28,16 @@ class DeadNodeWatch:
         self._checks: dict[tuple[str, ...], list[Callable[[], bool]]] = {}
 
     def is_wait_in_vain(self) -> bool:
-        """Return whether no later probe can change the verdict. Call it after a failed round."""
+        """Return whether to stop waiting for a recovery because a node is down for good.
+
+        That is so once no later probe can change the verdict.
+        Call this after a round of probes has failed.
+        """
         dead = self._history.dead = self._find_dead()
         return bool(dead) and self._have_others_settled(dead)
 
     def _find_dead(self) -> tuple[str, ...]:
-        """Return the nodes that are down for good, except dependents that are not to blame.
+        """Return the nodes that are down for good, except callers that are not to blame for it.
 
         A test's own repair may still start a node that had exited before the repair ended.
         """
@@ -45,7 +49,7 @@ class DeadNodeWatch:
         return tuple(node for node in dead if short_name(node) not in excused)
 
     def _find_rejecting(self) -> list[str]:
-        """Return the single servers that reject their own files at each start.
+        """Return the unreplicated servers that reject their own data files at each start.
 
         A node of a cluster may yet replace its files with a copy from the others.
         """

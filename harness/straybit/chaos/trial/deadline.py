@@ -13,9 +13,10 @@ from straybit.target import Time, Watch
 
 
 class Deadline:
-    """The moment at which a system has had `timeout_s` seconds, from `since` (default: now) on.
+    """A deadline that is extended by the time which a busy machine takes from the system.
 
-    `read_load` returns the load so far, and is called for each question.
+    The system gets `timeout_s` seconds from the time `since` (default: now).
+    `read_load` returns the machine's load so far, and is called for each question.
     A trial gets its deadlines from `Observer.deadline`, and other code from `under`.
     """
 
@@ -34,32 +35,38 @@ class Deadline:
 
     @classmethod
     def under(cls, watch: Watch, clock: Time, timeout_s: float) -> Deadline:
-        """Return a deadline that counts from now, and gets the load from a running watch."""
+        """Return a deadline that counts from now, and is extended if the machine is busy.
+
+        `watch` must already be measuring the machine's load.
+        """
         return cls(clock, timeout_s, read_load=partial(load_of, watch))
 
     def left_s(self, at: float | None = None) -> float:
-        """Return the seconds that are left at `at` (default: now), if no more time is lost."""
+        """Return the seconds from the time `at` (default: now) until the deadline.
+
+        This assumes that load on the machine extends the deadline no further.
+        """
         at = self._clock.now() if at is None else at
         return time_left_s(self._read_load(), self._timeout_s, since=self._since, at=at)
 
     def has_passed(self, at: float | None = None) -> bool:
-        """Return whether the time was up at `at` (default: now).
+        """Return whether the deadline had passed at the time `at` (default: now).
 
         Pass the start of a probe or a read, so that a slow one does not use up the time.
         """
         return not self.left_s(at)
 
     def is_due(self, at: float) -> bool:
-        """Return whether the deadline had passed at `at`, without any extension for the load.
+        """Return whether the deadline had passed at `at`, without extension for a busy machine.
 
-        Load is no excuse for harm.
+        A busy machine is no excuse for harm.
         """
         return at >= self._since + self._timeout_s
 
     def await_no_problems(
         self, probe: Callable[[], Iterable[str]], *, give_up: Callable[[], object] = lambda: False
     ) -> tuple[str, ...]:
-        """Probe until nothing is wrong, the deadline has passed, or `give_up` returns true.
+        """Probe a system until it has no problem, the deadline passes, or `give_up` says so.
 
         Return the remaining problems.
         """
@@ -70,9 +77,9 @@ class Deadline:
 
 
 def load_of(watch: Watch, earlier: MachineLoad | None = None) -> MachineLoad:
-    """Return what a watch has seen, together with the load from before it began.
+    """Return the machine's load as a monitor has measured it, combined with any earlier load.
 
-    The protocol `Watch` has no `losses`, so a user's own watch tells only the worst load.
+    The protocol `Watch` has no `losses`, so a user's own monitor tells only the worst load.
     """
     earlier = earlier or MachineLoad()
     losses = watch.losses if isinstance(watch, HostWatch) else None

@@ -14,13 +14,16 @@ from straybit_faults.client import ProxyError
 
 
 def examine(period: FaultPeriod, examiners: Sequence[Examiner]) -> None:
-    """Record what the examiners of a fault can tell without changing anything."""
+    """Look for the causes of a fault's harm without changing the system, and record them."""
     period.diagnosis = _first(examiner.diagnose() for examiner in examiners)
     period.obstacle = _first(examiner.find_obstacle() for examiner in examiners)
 
 
 def run_experiments(history: TrialHistory, examiners: Sequence[Examiner]) -> None:
-    """Let the examiners of the last fault look for its obstacle, and record any that they find."""
+    """Experiment to find why the system did not recover from a trial's last fault.
+
+    Record the first cause that one of the `examiners` finds in the history.
+    """
     with suppress(BackendError, ProxyError, InvalidTrial):  # advice changes no verdict
         if obstacle := _first(examiner.experiment(history) for examiner in examiners):
             history.faults[-1].obstacle = obstacle

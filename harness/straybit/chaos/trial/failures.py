@@ -24,7 +24,7 @@ from straybit.chaos.trial.rot_expectations import (
 
 
 def with_context(history: TrialHistory, message: str) -> str:
-    """Add the flips and the replay command to an error message."""
+    """Add a trial's log excerpt, flips and replay command to an error message."""
     lines = [message, history.last_output] if history.last_output else [message]
     lines += [f"flip: {flip}" for flip in history.flips]
     if history.replay:
@@ -33,7 +33,10 @@ def with_context(history: TrialHistory, message: str) -> str:
 
 
 def fail(history: TrialHistory, message: str, *, unless: str = "") -> NoReturn:
-    """Raise TrialFailed, or InvalidTrial if `unless` names a load that explains the failure."""
+    """Fail a trial by raising TrialFailed with the given message.
+
+    Raise InvalidTrial instead if `unless` describes load on the machine that explains it.
+    """
     if unless:
         void(history, f"{unless}; {message}", Retry.SLOWER)
     message = with_suggested_checks(message, TrialFindings(history))
@@ -42,7 +45,10 @@ def fail(history: TrialHistory, message: str, *, unless: str = "") -> NoReturn:
 
 @contextmanager
 def blaming_harm(history: TrialHistory, *, limit_s: float | None = None) -> Iterator[None]:
-    """Mark any failure of the block as being about the harm in this history."""
+    """Mark any test failure in a `with` block as caused by the harm in a trial's history.
+
+    A test can then accept that harm as a risk.
+    """
     try:
         yield
     except TrialFailed as failure:
@@ -51,7 +57,10 @@ def blaming_harm(history: TrialHistory, *, limit_s: float | None = None) -> Iter
 
 
 def void(history: TrialHistory, reason: str, retry: Retry = Retry.NEVER) -> NoReturn:
-    """Raise InvalidTrial, with the trial's flips and its replay command."""
+    """End a trial without a verdict, by raising InvalidTrial.
+
+    The message has the reason, the trial's flips and its replay command.
+    """
     raise InvalidTrial(with_context(history, reason), history.replay, retry=retry)
 
 

@@ -28,7 +28,7 @@ READS_POLL_S = 0.5
 
 
 class FaultDriver:
-    """Runs the part of a trial between its first fault and the revert."""
+    """Applies the faults of a trial when they are due, and observes the system while they last."""
 
     def __init__(
         self, observer: Observer, steps: TrialSteps, *, log: FaultLog, messages: MessageWatch
@@ -55,7 +55,10 @@ class FaultDriver:
                 self._observer.apply(*group)
 
     def _end_early(self, faults: Sequence[Fault]) -> None:
-        """End faults inside the block, after a last chance for their receipts and symptoms."""
+        """Remove some faults while their trial goes on.
+
+        First wait for their receipts and symptoms, since this is the last chance to see them.
+        """
         self._log.mark_due(faults)
         if any(fault.links for fault in faults):
             self._messages.wait_delivered(self._system.sent_within_s)
@@ -93,9 +96,9 @@ class FaultDriver:
 
     @waiting_for("the planned faults to end")
     def finish_plan(self, *, may_end: Callable[[], bool] = lambda: False) -> None:
-        """Observe the system until every timed step has happened.
+        """Observe the system until all faults that a trial scheduled have begun and ended.
 
-        A step ends early once `may_end` returns true.
+        A fault ends early once `may_end` returns true.
         """
         changes = self._schedule.changes
         while changes:
@@ -104,7 +107,7 @@ class FaultDriver:
                 self._schedule.skip_wait()
 
     def bring_forward(self, kind: type, node: str, *, wait: bool) -> None:
-        """Let a node join or leave now, and not at the end of the block."""
+        """Add or remove a node of the cluster now, instead of at the end of its trial."""
         for fault in self._pending():
             if (fault.kind, fault.services) == (kind.__name__, (node,)):
                 self._change_members(fault, wait=wait)
@@ -115,7 +118,7 @@ class FaultDriver:
         )
 
     def _pending(self) -> list[Fault]:
-        """Return the faults that come last, and have yet to begin."""
+        """Return the faults, such as restarts, that wait for the end of a trial's `with` block."""
         if self.history.halt or self.history.reverted is not None:
             return []
         last = (fault for fault in self._steps.untimed if fault.comes_last)
@@ -130,7 +133,7 @@ class FaultDriver:
 
     @contextmanager
     def adding(self, faults: Sequence[Fault]) -> Iterator[None]:
-        """Add a step to the running trial, for the duration of the block."""
+        """Apply more faults in a trial that is already running, during a `with` block."""
         if any(fault.needs_preparation or fault.takes_turns for fault in faults):
             raise UnsupportedError(
                 f"{faults[0].name} must be prepared before the workload; "
@@ -149,9 +152,9 @@ class FaultDriver:
             self._log.revert_each(faults)
 
     def look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Probe once if any of these faults is an outage that no probe has noticed yet.
+        """Run the probes once if one of the given faults is an outage that none has noticed yet.
 
-        Skip that while a flip waits for a message, since the probe could trigger it.
+        Skip that while a flip waits for a message, since a probe could trigger it.
         """
         self._end_superseded()
         self._observer.fetch_side_faults()
@@ -162,13 +165,16 @@ class FaultDriver:
             Prober(self._observer).look_for_symptom()
 
     def _end_superseded(self) -> None:
-        """End the outages of replaced services. It is too late to look for their symptoms."""
+        """Mark a fault as ended if the service that it took down has been replaced since.
+
+        It is too late to look for the symptoms of such a fault.
+        """
         self._keep_first_symptoms(self._log.end_superseded())
 
     def _keep_first_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Add the probe failures that faults saw when they began to the history.
+        """Add to the trial's history any probe that failed just as one of these faults began.
 
-        These save a round of probes, which may wait for an election.
+        That saves a round of probes, which may wait for an election.
         """
         for fault in () if self._system.has_tests_own_probe else faults:
             if fault.first_symptom:
@@ -194,7 +200,7 @@ class FaultDriver:
         self.go_on()
 
     def _await_telling_reads(self) -> None:
-        """Keep the faults until a slow store has answered enough reads to judge its promises."""
+        """Keep a trial's faults until a slow store has answered enough reads for a verdict."""
 
         def is_enough() -> bool:
             self._observer.fetch_log()
@@ -205,7 +211,10 @@ class FaultDriver:
             self._clock.wait_until(is_enough, timeout_s, every_s=READS_POLL_S)
 
     def hold(self, seconds: float) -> None:
-        """Wait for the flips to be delivered, then keep the faults and observe for this long."""
+        """Keep a trial's faults for the given number of seconds, and observe the system.
+
+        The time counts from the delivery of all flipped messages.
+        """
         if not self._messages.wait_delivered(self._system.sent_within_s):
             return
         deadline = self._clock.now() + seconds
@@ -214,7 +223,7 @@ class FaultDriver:
                 self.observe_fault()
 
     def observe_fault(self, until: Callable[[], bool] = lambda: False) -> None:
-        """Observe the system for one interval while the faults last."""
+        """Send traffic and probe the system for one polling interval, while the faults last."""
         for link in self.history.links:
             self._messages.drive(link)
         # A failover may hide an outage later on. But a toxic disturbs the probes, so an outage
@@ -230,9 +239,10 @@ class FaultDriver:
                 Prober(self._observer).check_interlude()
 
     def pass_time(self) -> Iterator[None]:
-        """Let one interval pass, and yield before and after each step of the system.
+        """Let the system under test run for one polling interval, and check its state.
 
-        The system's `go_on` takes no time if it only acts on request, so this pauses for the rest.
+        Yield before and after each step of the system's `go_on`.
+        That takes no time if the system only acts on request, so this pauses for the rest.
         """
         due = self._clock.now() + LOOK_INTERVAL_S
         yield
@@ -242,12 +252,19 @@ class FaultDriver:
         self._clock.pause(max(0.0, due - self._clock.now()))
 
     def go_on(self) -> None:
-        """Let the system run, and compare its state with the baseline after each step."""
+        """Give damage time to spread in the system under test, and check for wrong data.
+
+        The state is compared with that before the faults after each step of the system's `go_on`.
+        """
         for step in self._system.go_on():
             self._observer.read_state(step)
 
     def await_effect(self) -> None:
-        """Apply the faults that come last, and wait until a probe has noticed each outage."""
+        """Make sure that a trial's faults have taken effect, before they are removed.
+
+        Apply those that wait for the end of the trial's `with` block, such as restarts.
+        Then wait until a probe has noticed each outage.
+        """
         self._end_superseded()
         self._await_evidence(self._steps.faults)
         while changes := [fault for fault in self._pending() if fault.changes_members]:

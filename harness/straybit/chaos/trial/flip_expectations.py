@@ -20,7 +20,7 @@ from straybit.journal import records
 
 
 def slowest_of(delays: Sequence[float | None]) -> float | None:
-    """Return the longest delay, or None if any event has not come."""
+    """Return the longest of some delays, or None if one is None because its event never came."""
     return None if None in delays else max(delay or 0.0 for delay in delays)
 
 
@@ -32,7 +32,11 @@ def check_detected(
     system: InstrumentedSystem,
     until: float,
 ) -> None:
-    """Check that `by` (default: any check) noticed each message. The wait has lasted to `until`."""
+    """Check that the system detected each flipped message within `within_s` seconds.
+
+    `by` names the check that must detect it; by default, any check counts.
+    The trial has waited up to the time `until`.
+    """
     history = findings.history
     delays = findings.detection.delays(by)
     slowest_s = slowest_of(delays or (None,))
@@ -74,14 +78,20 @@ def _fail_undetected(
 
 
 def describe_early_harm(findings: TrialFindings) -> str:
-    """Return a line about harm, with which the message of a missed detection begins; or ""."""
+    """Return a line about any wrong data or crash that a trial has seen so far, or "".
+
+    The failure message for undetected damage begins with this line.
+    """
     if findings.has_wrong_data or findings.crashed:
         return f"{next(describe_harm(findings))}\n"
     return ""
 
 
 def require_logs(findings: TrialFindings, by: str | None, *, system: InstrumentedSystem) -> None:
-    """Raise InvalidTrial if a missing log may have had the detection, and nothing is wrong."""
+    """Raise InvalidTrial if a node may have reported damage in a log that is not available.
+
+    Do nothing if the trial has seen wrong data or a crash.
+    """
     history = findings.history
     if not history.missing_logs or findings.has_wrong_data or findings.crashed:
         return
@@ -90,7 +100,10 @@ def require_logs(findings: TrialFindings, by: str | None, *, system: Instrumente
 
 
 def check_contained(record: records.Trial, findings: TrialFindings) -> None:
-    """Check that the damage is known to have stayed with the receiver."""
+    """Check that a flip's damage did not spread beyond the node that received the message.
+
+    The check also fails if that is not known.
+    """
     history = findings.history
     if escape := next(describe_escapes(record, findings), ""):
         fail(history, escape)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 
 def require_forwarded(wrapper: object, interface: type) -> None:
-    """Raise TypeError if `wrapper` has a public member only because `interface` has a default.
+    """Raise TypeError if a wrapper inherits a public member of an interface without forwarding it.
 
-    A default would take the place of the wrapped object's own answer, and nobody would notice.
+    The interface's default would replace the wrapped object's own answer, and nobody would notice.
     """
     own_classes = [cls for cls in type(wrapper).__mro__ if cls not in interface.__mro__]
     public = {name for name in dir(interface) if not name.startswith("_")}

@@ -30,7 +30,10 @@ _NOBODY_AWAY = (
 
 
 def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) -> None:
-    """Write until the absent nodes need a full copy, for `Trial.outrun_log`."""
+    """Write so much that the nodes which are away can only catch up from a full copy of the data.
+
+    This implements `Trial.outrun_log`.
+    """
     if not (within_s > 0 and max_megabytes > 0):
         raise ValueError("`within_s` and `max_megabytes` of outrun_log must be more than 0")
     history, workloads = observer.history, observer.workloads
@@ -56,7 +59,10 @@ def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) ->
 
 
 def _plan(workloads: WorkloadSet, cut_off: set[str], *, max_bytes: float) -> Iterator[Outrun]:
-    """Yield an `Outrun` for each store or shard that has a node away. Raises UnsupportedError."""
+    """Plan the writes that make absent nodes fall behind a store's replication log.
+
+    Yield an `Outrun` for each store or shard that has a node away. Raises UnsupportedError.
+    """
     for workload in workloads:
         store = workload.store
         if not (away := sorted(cut_off.intersection(store.nodes))):
@@ -80,13 +86,16 @@ def _plan(workloads: WorkloadSet, cut_off: set[str], *, max_bytes: float) -> Ite
 
 
 def _replicas_of(node: str, layout: StoreLayout) -> Collection[str]:
-    """Return the nodes that the audit compares with this one, including itself."""
+    """Return the nodes that should hold the same data as the given node, including itself."""
     groups = [layout.replicas, *layout.holders.values()]
     return next((group for group in groups if node in group), (node,))
 
 
 def await_receipts(observer: Observer) -> None:
-    """Wait until each node that was left behind has logged a full copy, or a refusal."""
+    """Wait until each node that fell behind the replication log has logged a full resync.
+
+    A logged refusal of the full copy also ends the wait.
+    """
     logs = {workload.store.name: workload.store.log for workload in observer.workloads or ()}
 
     def fetch(copy: FullCopy) -> bool:

@@ -17,8 +17,9 @@ from straybit.chaos.workload.capabilities import SpotChecker
 def is_only_topic_missing(
     observer: Observer, choose_probes: Callable[[], Iterable[HealthProbe]], *, since: float
 ) -> bool:
-    """Return whether missing topics are the only problem, and record that in the history.
+    """Return whether the only problem left after a fault is that a broker has lost a topic.
 
+    That is the topic of straybit's workload. Record such brokers in the history.
     The other stores must show their writes from before `since`.
     """
     history = observer.history

@@ -42,7 +42,7 @@ _SYSTEMS_IN_USE: WeakSet[System] = WeakSet()
 
 
 def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float) -> T:
-    """Return the result of `call`.
+    """Call a method of a user's system in a thread with a time limit, and return its result.
 
     Raises TargetError if the call fails or takes longer than `limit_s` seconds.
     """
@@ -71,7 +71,7 @@ def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float)
 
 
 class _Plain(InstrumentedSystem):
-    """Default instruments for a user's system, which only has the methods of `System`."""
+    """Default versions of a trial's optional hooks, for a user's system that defines none."""
 
     probe_advice = "The system's steady() must notice the fault."
 
@@ -80,10 +80,10 @@ class _Plain(InstrumentedSystem):
 
 
 class Guard(InstrumentedSystem):
-    """Wraps `system` for one trial, adding timeouts and checks of return values.
+    """A wrapper that adds timeouts and checks of return values to a user's system for one trial.
 
     Trials cannot share a system, because `notices` returns each notice only once.
-    It forwards every member of the interface. One that it would inherit instead is a TypeError.
+    The wrapper must forward every member of the interface. Inheriting one raises TypeError.
     """
 
     def __init__(self, system: System) -> None:
@@ -131,12 +131,12 @@ class Guard(InstrumentedSystem):
 
     @override
     def apart(self) -> Self:
-        """Return this system itself, since it runs one trial at a time."""
+        """Return the system to use for one trial: this wrapper, which runs one at a time."""
         return self
 
     @override
     def with_checksum(self, checksum: str) -> System:
-        """Return this system itself, since it sends no uploads of its own."""
+        """Return this wrapper unchanged: it sends no S3 uploads that could carry a checksum."""
         return self
 
     @override
@@ -201,7 +201,7 @@ class Guard(InstrumentedSystem):
 
     @override
     def has_unsent_traffic(self) -> bool:
-        """Return whether this trial's uploads have kinds that were not sent yet."""
+        """Return whether a trial has yet to send some of the kinds of S3 upload that it planned."""
         return InstrumentedSystem.has_unsent_traffic(self)
 
     @override
@@ -305,7 +305,7 @@ class Guard(InstrumentedSystem):
         return self._system.replay_command(flips, budgets)
 
     def why_no_alarm(self) -> str:
-        """Raise UnsupportedError, since only the model of S3 has alarms."""
+        """Refuse to wait for an alarm with UnsupportedError: only the model of S3 has alarms."""
         raise UnsupportedError(
             "only the model of S3 has alarms; use expect_detected(by=NAME) for your own checks"
         )
@@ -374,10 +374,10 @@ class Guard(InstrumentedSystem):
             yield Problem.down(exit.service, "has exited")
 
     def _unless_crashed(self, call: Callable[[], T], fallback: T) -> T:
-        """Return the result of `call`, or `fallback` if it raises because a service has exited.
+        """Call a method of the user's system, or return `fallback` if a crash makes it raise.
 
-        Few clients handle a crashed service, and the crash is an outcome of the trial,
-        not an error of the target.
+        Few clients handle a crashed service.
+        The crash is an outcome of the trial, and not an error of the target.
         """
         try:
             return call()

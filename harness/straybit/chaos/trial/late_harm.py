@@ -27,9 +27,9 @@ RECENT_S = 0.5
 
 
 class LateHarmWatch:
-    """A watch for harm that appears after the last recovery of a pytest run.
+    """Detects that a system breaks again after it has recovered from a run's latest fault.
 
-    It ends when a test disturbs the system on purpose.
+    It stops watching when a test disturbs the system on purpose.
     """
 
     def __init__(self, *, is_on: bool = True) -> None:
@@ -39,7 +39,7 @@ class LateHarmWatch:
         self._worked_at = 0.0
 
     def watch(self, observer: Observer) -> None:
-        """Expect the system of a finished trial to keep working, if it has recovered unharmed."""
+        """Start watching for late harm after a trial from which the system recovered unharmed."""
         self.forget()
         if not self._is_on or observer.has_active_faults():
             return
@@ -51,14 +51,15 @@ class LateHarmWatch:
             self._worked_at = observer.subject.clock.now()
 
     def forget(self, *, unless_on: Backend | None = None) -> None:
-        """Stop blaming new problems on an earlier fault."""
+        """Stop watching for harm that appears late, after the recovery from an earlier fault."""
         if self._observer is not None and self._observer.subject.backend is not unless_on:
             self._observer = None
 
     def check(self, *, unless_recent: bool = False) -> None:
-        """Raise LateHarmError, once, if a service has exited, or the system stays broken.
+        """Raise LateHarmError if a system that had recovered from a fault has broken again.
 
-        Raises InvalidTrial instead if a container has reached a limit.
+        That is so if a service has exited, or probes keep failing. It is raised only once.
+        Raises InvalidTrial instead if a container has reached a resource limit.
         """
         if (observer := self._observer) is None:
             return
@@ -79,7 +80,10 @@ class LateHarmWatch:
             self._worked_at = clock.now()
 
     def _find_problems(self, observer: Observer) -> Sequence[str] | None:
-        """Return what is wrong, or None if the test or the machine may have caused it."""
+        """Return the problems that have appeared in a system since it recovered from a fault.
+
+        Return None if the test or the machine may have caused them.
+        """
         subject = observer.subject
 
         def new_exits() -> Sequence[Exit]:
@@ -107,7 +111,7 @@ def _await_working(
 ) -> Sequence[str]:
     """Wait until the system works, and return the problems that remain.
 
-    A test's own probe and clients may be gone by now.
+    Skip a probe or a client that a test supplied, since it may be gone by now.
     """
     subject = observer.subject
     if subject.system.has_tests_own_probe or give_up():

@@ -23,7 +23,7 @@ class TrialState(Enum):
 
 
 class TrialEvent(Enum):
-    """What moves a trial from one state to another."""
+    """An event that moves a trial from one state of its lifecycle to another."""
 
     BEGIN = auto()
     REVERT = auto()

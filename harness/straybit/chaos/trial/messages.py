@@ -16,10 +16,10 @@ POLL_INTERVAL_S = 0.02
 
 
 class MessageWatch:
-    """Follows the changed messages of one trial, and compares the state while it waits.
+    """Waits for a trial's flipped messages to arrive, and meanwhile checks for wrong data.
 
-    Without `sends_traffic`, a wait relies on the traffic of the trial's caller.
-    Once `is_judged` returns true, the receivers are no longer asked.
+    Without `sends_traffic`, a wait relies on the traffic of the code that runs the trial.
+    Once `is_judged` returns true, the receivers of the messages are no longer asked.
     """
 
     def __init__(
@@ -42,7 +42,7 @@ class MessageWatch:
         self._is_judged = is_judged
 
     def drive(self, link: str) -> None:
-        """Send traffic, but first look for any damage that it could overwrite."""
+        """Send traffic over a link, but first look for wrong data that it could overwrite."""
         self._look_if_due(after_each_receipt=True)
         workloads = self._observer.workloads  # a system that was not steady has none
         active = [fault for fault in self._faults if fault in self._log.active]
@@ -80,21 +80,21 @@ class MessageWatch:
         return bool(self._history.links) and self._system.has_unsent_traffic()
 
     def unsent_periods(self) -> list[FaultPeriod]:
-        """Return the faults on links that have not matched a message yet."""
+        """Return the trial's faults on links, such as flips, that have not hit a message yet."""
         self._observer.fetch_receipts()
         return [period for period in self._history.faults if period.links and not period.receipts]
 
     def wait_felt(self, within_s: float) -> bool:
-        """Return whether every receiver is known to have read its flipped message in time."""
+        """Wait until each flipped message is known to be read; return whether that was in time."""
         with waiting_for("the changed message to be read", within_s):
             return self.watch_until(
                 lambda: not self._ask_receivers().delivery.unconfirmed, within_s
             )
 
     def watch_until(self, condition: Callable[[], bool], within_s: float) -> bool:
-        """Wait for a condition, and compare the state meanwhile.
+        """Wait for a condition, and meanwhile check the system's state for wrong data.
 
-        The next message may overwrite the damage.
+        The check cannot wait, because the next message may overwrite the damage.
         """
 
         def look_and_check() -> bool:

@@ -55,7 +55,10 @@ MAX_SAMPLES = 1_000
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """A moment before a fault. Only what happens after it counts as evidence."""
+    """A record of the time, the system's state and its number of exits before a fault.
+
+    Only what happens after this moment counts as evidence.
+    """
 
     at: float
     exit_count: int
@@ -64,12 +67,15 @@ class Checkpoint:
 
     @classmethod
     def take(cls, backend: Backend, baseline: State) -> Checkpoint:
-        """Return a checkpoint for the present moment."""
+        """Record the present time and number of exits, with the state to compare with later."""
         return cls(backend.clock.now(), len(backend.exits()), baseline)
 
 
 class Observer:
-    """Writes the history of one trial from `checkpoint` on. It never waits, and judges nothing."""
+    """Collects observations of the system under test into the history of one trial.
+
+    It starts at `checkpoint`. It never waits, and judges nothing.
+    """
 
     def __init__(
         self, subject: Subject, history: TrialHistory, *, log: FaultLog, checkpoint: Checkpoint
@@ -102,7 +108,7 @@ class Observer:
         self.describe_system()
 
     def describe_system(self) -> None:
-        """Record in the history what the system says about its replicas, dependents and uploads.
+        """Record the system's replicas, callers and planned S3 uploads in the trial's history.
 
         That depends on the flips for which the system was prepared.
         """
@@ -128,7 +134,7 @@ class Observer:
 
     @contextmanager
     def watching(self) -> Iterator[None]:
-        """Run the workload, and watch the machine and the state, during the block."""
+        """Run the workload during a `with` block, and sample machine load and system state."""
         with ExitStack() as stack:
             if self.workloads is not None:
                 stack.callback(self.fetch_log)
@@ -141,7 +147,10 @@ class Observer:
 
     @contextmanager
     def watching_machine(self) -> Iterator[None]:
-        """Measure the load during the block. `watching` includes this."""
+        """Measure the machine's load during a `with` block.
+
+        The method `watching` includes this.
+        """
         watch = self._backend.watch_host()
         with watch:
             self._read_load = partial(load_of, watch, self.history.load)
@@ -153,7 +162,10 @@ class Observer:
     # -- faults ------------------------------------------------------------------------------------
 
     def apply(self, *faults: Fault) -> None:
-        """Begin one of the trial's own faults, or one group of `group_by_instant`."""
+        """Apply one fault of a trial, or several that begin at one instant, and record them.
+
+        Several faults must be a group from `group_by_instant`.
+        """
         for fault in faults:
             fault.choose_victim()
             fault.enter(self.history, self.data_watches)
@@ -169,26 +181,29 @@ class Observer:
         self.history.faults += periods.values()
 
     def has_applied(self, fault: Fault) -> bool:
-        """Return whether one of the trial's own faults has begun."""
+        """Return whether the trial has applied the given fault yet."""
         return fault in self._periods
 
     def examiners_of_last_fault(self) -> Sequence[Examiner]:
-        """Return the examiners of the trial's own fault that has begun last."""
+        """Return the objects that can look for causes of harm from the trial's latest fault."""
         return next((fault.examiners for fault in reversed(self._periods)), ())
 
     def probes_of_faults(self) -> list[HealthProbe]:
-        """Return the probes of the trial's own faults that have begun."""
+        """Return the extra probes that come with the faults which the trial has applied."""
         probes = (fault.own_probe for fault in self._periods)
         return list(filter(None, probes))
 
     def fetch_receipts(self) -> None:
-        """Update the receipts that are due. Raises ProxyError."""
+        """Record the receipts of a trial's faults on links, and of its faults that have ended.
+
+        Raises ProxyError.
+        """
         for fault, period in self._periods.items():
             if period.links or period.ended is not None:
                 period.receipts = tuple(fault.receipts())
 
     def fetch_side_faults(self) -> None:
-        """Update the faults that the test has applied by other means."""
+        """Record in a trial's history the faults that the test has applied outside that trial."""
         disruptions = self._log.disruptions_since(self._checkpoint.at)
         own = self.history.faults
         self.history.side_faults = [period for period in disruptions if period not in own]
@@ -197,7 +212,10 @@ class Observer:
         self.history.disrupted_at = min((period.began for period in disrupted), default=None)
 
     def fetch_reads(self) -> None:
-        """Ask the receivers about each changed message that they are not known to have read."""
+        """Record whether and when the receiver of each flipped message has read it.
+
+        Skip the messages that are already known to have been read.
+        """
         read_times = find_read_times(self.history)
         for period in self.history.faults:
             for receipt in period.receipts:
@@ -216,13 +234,13 @@ class Observer:
     # -- clients and notices -----------------------------------------------------------------------
 
     def drive(self, link: str) -> None:
-        """Send a little traffic over `link`."""
+        """Send a few requests over a link, so that a flip has a message to hit."""
         for answer in self._system.drive(link):
             self._add_answer(TrialStage.FAULT, answer, link)
         self.fetch_log()
 
     def reread(self) -> None:
-        """Read back what the traffic and the test have written."""
+        """Read back what straybit's traffic and the test have written, and record the replies."""
         history = self.history
         for answer in self._system.reread():
             self._add_answer(self.stage, answer, "")
@@ -236,14 +254,20 @@ class Observer:
         self.fetch_log()
 
     def read_objects(self, lagging: Collection[str] | None = None) -> None:
-        """Read back all S3 objects apart from the workload's, or only the `lagging` paths."""
+        """Read back the S3 objects that were uploaded during a trial, except the workload's.
+
+        With `lagging`, read only those paths.
+        """
         if self._system.uploads is not None:
             self._system.uploads.read_back(self.stage, lagging)
         self.subject.requests.read_back(self.stage, lagging, after=self._checkpoint.event)
         self.fetch_log()
 
     def fetch_log(self) -> None:
-        """Update the log from all that sends requests: workload, traffic, probes and the test."""
+        """Update the log of client requests in the trial's history.
+
+        The requests come from the workload, the generated traffic, the probes and the test.
+        """
         if self.history.ended is not None:
             return
         system = self._system
@@ -260,7 +284,7 @@ class Observer:
         self.history.log = sorted(log, key=attrgetter("invoked"))
 
     def fetch_probe_requests(self) -> None:
-        """Keep the requests of the latest probes, which the system soon forgets."""
+        """Save the requests that the latest probes sent, before their own log drops them."""
         if (probe_log := self._system.probe_log) is not None:
             for operation in probe_log.operations(after=self._last_probe):
                 self._last_probe = self._own_log.add(operation).invoked
@@ -281,7 +305,10 @@ class Observer:
         self.history.answers.append(ClientAnswer(stage, answer))
 
     def fetch_notices(self) -> None:
-        """Add the new notices, and find out which of them name the messages of other trials."""
+        """Add the system's new reports of detected damage to the trial's history.
+
+        Also find out which of them are about the flipped messages of other trials.
+        """
         history = self.history
         self.fetch_log()
         notices = self._system.notices()
@@ -299,7 +326,7 @@ class Observer:
     # -- state -------------------------------------------------------------------------------------
 
     def read_state(self, step: Step = None) -> StateReading:
-        """Compare the state with the baseline."""
+        """Compare the system's state with that before the faults; record and return the result."""
         state = self._system.state()
         baseline = self._checkpoint.baseline
         while self._samples and self.history.ended is None:
@@ -316,15 +343,15 @@ class Observer:
         return reading
 
     def has_run_command(self) -> bool:
-        """Return whether the test has run a command in a node since the checkpoint."""
+        """Return whether the test has run a command in a node since this trial began."""
         return self._log.last_command_at >= self._checkpoint.at
 
     def has_active_faults(self) -> bool:
-        """Return whether any fault has not ended, whoever has applied it."""
+        """Return whether any fault is still active, whether a trial or the test has applied it."""
         return bool(self._log.active)
 
     def cut_off(self) -> set[str]:
-        """Return the services that an active fault takes away."""
+        """Return the services that an active fault has stopped or made unreachable."""
         return self._log.cut_off()
 
     def is_whole(self) -> bool:
@@ -332,7 +359,10 @@ class Observer:
         return not (self.cut_off() or self.subject.stopped())
 
     def _keep_sample(self, state: State) -> None:
-        """Keep a state for the next comparison. Another thread calls this."""
+        """Keep a sample of the system's state, to check it for wrong data later.
+
+        A background thread calls this.
+        """
         is_new = not self._samples or state != self._last_sample
         if is_new and len(self._samples) < MAX_SAMPLES:
             self._samples.append((self.subject.clock.now(), state))
@@ -345,7 +375,7 @@ class Observer:
         self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
 
     def fetch_hindrances(self) -> None:
-        """Record what may hold up the nodes that the last round of probes found not to be up."""
+        """Record possible reasons why the nodes that failed the latest probes are not up."""
         history = self.history
         failures = history.probes[-1].failures
         nodes = dict.fromkeys(one.node for one in failures if one.node and one.kind in NOT_UP)
@@ -354,10 +384,11 @@ class Observer:
         history.hindrances = tuple(itertools.chain.from_iterable(by_node))
 
     def fetch_last_output(self) -> None:
-        """Keep the log of a dependent that has failed, or of a dead node.
+        """Save in the trial's history the log excerpt that best explains a failure.
 
-        Without either, keep that of the node which maintenance has started last.
-        If maintenance has halted, the dependents only show the consequence.
+        That is the log of a caller that has failed, or of a node that is down for good.
+        Without either, it is that of the node which maintenance has started last.
+        If maintenance has halted, the callers come last, as they only show the consequence.
         """
         history = self.history
         of_dependents = (
@@ -373,19 +404,19 @@ class Observer:
         history.last_output = next(filter(None, quotes), "")
 
     def fetch_away(self) -> None:
-        """Update the services that the test has left down or cut off."""
+        """Record in the trial's history which services the test has left down or cut off."""
         cut_off = tuple(f"{service} is cut off" for service in sorted(self.cut_off()))
         self.history.away = self._backend.away() or cut_off
 
     def fetch_load(self) -> None:
-        """Update the load of the machine."""
+        """Record the machine's load so far in the trial's history."""
         if self._read_load is not None:
             self.history.load = self._read_load()
 
     def deadline(self, timeout_s: float, *, since: float | None = None) -> Deadline:
-        """Return the end of a wait that begins at `since` (default: now).
+        """Return a deadline `timeout_s` seconds after the time `since` (default: now).
 
-        The deadline fetches the load by itself, and moves by the time that was lost in the wait.
+        It measures the machine's load by itself, and moves by the time that is lost to that load.
         """
 
         def read_load() -> MachineLoad:
@@ -395,9 +426,9 @@ class Observer:
         return Deadline(self.subject.clock, timeout_s, since=since, read_load=read_load)
 
     def fetch_conditions(self) -> None:
-        """Update the history's log, exits, load and clocks.
+        """Record client requests, exits, machine load and clock jumps in the trial's history.
 
-        This takes nothing from another observer.
+        This consumes nothing that the observer of another trial needs.
         """
         history = self.history
         self.fetch_log()
@@ -414,7 +445,7 @@ class Observer:
         history.servers = {service: self._backend.server(service) for service in sorted(services)}
 
     def fetch_all(self) -> None:
-        """Update all parts of the history that need no waiting, such as receipts and notices."""
+        """Update all parts of a trial's history that need no waiting, such as its receipts."""
         history = self.history
         self.fetch_receipts()
         missed = [fault for fault, period in self._periods.items() if not period.receipts]
@@ -439,7 +470,10 @@ class Observer:
         return (f"the proxy's clock is {outside_s:.0f} s off; use a current image of the proxy",)
 
     def end(self) -> TrialFindings:
-        """Complete the history, and remember what later trials on this system must know."""
+        """Complete a trial's history, and return what the checkers find in it.
+
+        Also remember the damage that later trials on this system must know about.
+        """
         history = self.history
         self.fetch_all()
         for fault, period in self._periods.items():

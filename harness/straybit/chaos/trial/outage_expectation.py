@@ -14,7 +14,10 @@ from straybit.chaos.trial.failures import fail, void
 
 
 def check_outage(history: TrialHistory, limit_s: float) -> None:
-    """Raise TrialFailed if an outage was longer, and InvalidTrial if one may have been."""
+    """Check that no outage of writes during a trial lasted longer than `limit_s` seconds.
+
+    Raises TrialFailed if one did, and InvalidTrial if one may have.
+    """
     require_workload(history, "expect_outage")
     outages = sorted(find_outages(history), key=attrgetter("seconds"), reverse=True)
     excuses = {

@@ -35,7 +35,10 @@ HARMLESS = frozenset(Outcome) - DANGEROUS - {Outcome.INVALID, Outcome.NOTICED}
 
 
 def parse_outcomes(names: Sequence[Outcome | str]) -> frozenset[Outcome]:
-    """Return the outcomes of these names. Raises UnknownCheckError."""
+    """Convert names of trial outcomes, such as `DETECTED`, to members of `Outcome`.
+
+    Raises UnknownCheckError.
+    """
     known = [str(outcome) for outcome in Outcome]
     for name in names:
         if name not in known:
@@ -45,7 +48,10 @@ def parse_outcomes(names: Sequence[Outcome | str]) -> frozenset[Outcome]:
 
 
 def with_expected(record: records.Trial, expected: frozenset[Outcome]) -> records.Trial:
-    """Return the record with `expected` set to an expected outcome, ideally the actual one."""
+    """Return a trial's record with the outcome that its test expects filled in.
+
+    If the test expects several, prefer the one that occurred.
+    """
     if not expected:
         return record
     outcome = record.outcome if record.outcome in expected else min(expected)
@@ -61,8 +67,9 @@ def check_outcome(
     suspects: Sequence[str],
     gets_advice: bool = False,
 ) -> None:
-    """Check that the outcome is an expected one, or harmless if none is expected.
+    """Check that a trial's outcome is one that its test expects, or else is harmless.
 
+    A harmless outcome only passes if the test expects none.
     `suspects` are earlier flips that nobody noticed.
     If the failure `gets_advice` at the end of its test, its message has none.
     """
@@ -88,7 +95,7 @@ def check_outcome(
 def _require_known_outcome(
     outcome: Outcome, findings: TrialFindings, expected: frozenset[Outcome]
 ) -> None:
-    """Raise InvalidTrial if a missing log decides whether the outcome is an expected one."""
+    """Raise InvalidTrial if a node's missing log leaves open whether the outcome is as expected."""
     missing = findings.history.missing_logs
     if not missing or outcome is Outcome.INVALID:
         return

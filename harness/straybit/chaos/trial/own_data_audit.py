@@ -22,9 +22,9 @@ PostgreSQL publishes the counts of an idle session only after 10 s.
 
 
 def audit_own_data(observer: Observer, audit: Audit, deadline: Deadline) -> None:
-    """Check the user's data in each store, and put the results into the history.
+    """Check that the user's own data has survived a trial, and record the results in its history.
 
-    Data may come back until the `deadline`.
+    Missing data may come back until the `deadline`.
     """
     history = observer.history
     checks = {check.store: check for check in history.own_data}

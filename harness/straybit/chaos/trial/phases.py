@@ -54,7 +54,10 @@ from straybit_faults.flip import Flip
 
 
 class _Options(msgspec.Struct, frozen=True, kw_only=True):
-    """How a trial is run. `Trial` describes each option."""
+    """The options of a trial, such as its workload and whether harm raises an exception.
+
+    `Trial` describes each option.
+    """
 
     drive: bool
     aftershock: bool
@@ -68,8 +71,9 @@ def _begin_no_workload(has_update: bool) -> WorkloadStart:
 
 
 class Phases:
-    """Runs a trial phase by phase. All that it learns goes into its `history`.
+    """Runs the phases of a trial, from applying the faults to judging the recovery.
 
+    All that it learns goes into its `history`.
     `FaultDriver` acts during the faults, `MessageWatch` follows flips, and `Prober` the recovery.
     `Trial` adds the `with` block and the expectations.
     """
@@ -138,7 +142,10 @@ class Phases:
         self._cleanup = ExitStack()  # releases the system and stops watching it
 
     def _move(self, event: TrialEvent) -> None:
-        """Go to the next state. Raises InvalidTrial if the table has none."""
+        """Move the trial to the state of its lifecycle that follows an event.
+
+        Raises InvalidTrial if the current state does not allow the event.
+        """
         following = lifecycle.TRANSITIONS[self.state].get(event)
         if following is None:
             raise InvalidTrial(with_context(self.history, lifecycle.describe_refusal(event)))
@@ -151,7 +158,7 @@ class Phases:
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """The ids of the flips, and the names of the other faults."""
+        """The ids of the trial's flips, and the names of its other faults."""
         return (*self.history.flips, *self.history.host_faults)
 
     @property
@@ -189,17 +196,23 @@ class Phases:
 
     @property
     def started_at(self) -> float:
-        """The zero point of the times in the record, on the system's clock."""
+        """The moment from which the times in the trial's record count, on the system's clock."""
         return self.history.start
 
     @property
     def recovering_since(self) -> float | None:
-        """The time from which the record's `recovered_s` counts, on the system's clock."""
+        """The moment from which the trial's recovery time counts, on the system's clock.
+
+        The record has that time as `recovered_s`.
+        """
         return check_recovery(self.history).since
 
     @contextmanager
     def phases(self) -> Iterator[None]:
-        """Remove every fault if the block raises, and always release the system at the end."""
+        """Clean up after a `with` block that runs a trial's phases.
+
+        Remove every fault if the block raises, and always release the system for other trials.
+        """
         try:
             yield
         except BaseException:
@@ -210,7 +223,7 @@ class Phases:
             self._cleanup.close()
 
     def doubt(self, why: str, *, host: bool = False) -> None:
-        """Make the trial INVALID for a reason that the evidence does not show.
+        """Leave the trial without a verdict, for a reason that its observations do not show.
 
         `host` means that the machine is to blame. Only the first reason is reported.
         """
@@ -219,7 +232,7 @@ class Phases:
     # -- before the faults -------------------------------------------------------------------------
 
     def begin(self, *, require_steady: bool = False) -> None:
-        """Check that the system is steady, and apply the faults.
+        """Begin the trial: check that the system is steady, and apply the faults.
 
         If the system is not steady, the trial is INVALID.
         With `require_steady` or a fault of a disk, that raises InvalidTrial before any fault.
@@ -249,7 +262,10 @@ class Phases:
 
     @waiting_for("the fault to be prepared")
     def _prepare_faults(self) -> None:
-        """Prepare each fault. That may restart nodes, so the workload of a storm pauses."""
+        """Prepare each fault of the trial before any is applied.
+
+        That may restart nodes, so the workload of a storm pauses.
+        """
         for fault in self._steps.faults:
             with self._log.without_workload() if fault.needs_preparation else nullcontext():
                 fault.prepare()
@@ -331,13 +347,13 @@ class Phases:
     # -- during the faults -------------------------------------------------------------------------
 
     def _with_faults(self, faults: Sequence[Fault]) -> AbstractContextManager[None]:
-        """Add a step to the running trial, for the duration of the block."""
+        """Apply more faults in a trial that is already running, during a `with` block."""
         return self._driver.adding(faults)
 
     def _look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Probe once if any of these faults is an outage that no probe has noticed yet.
+        """Run the probes once if one of the given faults is an outage that none has noticed yet.
 
-        Skip that while a flip waits for a message, since the probe could trigger it.
+        Skip that while a flip waits for a message, since a probe could trigger it.
         """
         self._driver.look_for_symptoms(faults)
 
@@ -346,11 +362,14 @@ class Phases:
         self._driver.settle()
 
     def go_on(self) -> None:
-        """Let the system run, and compare its state with the baseline after each step."""
+        """Give damage time to spread in the system under test, and check for wrong data.
+
+        The state is compared with that before the faults after each step of the system's `go_on`.
+        """
         self._driver.go_on()
 
     def look(self) -> tuple[Damage, ...]:
-        """Compare the state with the baseline. Record the current damage, and return it."""
+        """Record and return the values in the system's state that differ from before the faults."""
         return self._observer.read_state().wrong
 
     def wait_delivered(self, within_s: float) -> bool:
@@ -365,11 +384,14 @@ class Phases:
         return tuple(flip for flip in self.flips if str(flip) in names)
 
     def wait_felt(self, within_s: float) -> bool:
-        """Return whether every receiver is known to have read its flipped message in time."""
+        """Wait until each flipped message is known to be read; return whether that was in time."""
         return self._messages.wait_felt(within_s)
 
     def wait_detected(self, within_s: float, by: str | None = None) -> bool:
-        """Return whether the check `by` (default: any) noticed every flipped message in time."""
+        """Wait until the system has detected every flip; return whether that was in time.
+
+        `by` names the check that must detect them; by default, any check counts.
+        """
         with waiting_for("a check to detect the damage", within_s):
             return self._messages.watch_until(lambda: None not in self.noticed_after(by), within_s)
 
@@ -385,7 +407,7 @@ class Phases:
     # -- after the faults --------------------------------------------------------------------------
 
     def revert(self, *, await_effect: bool = False) -> None:
-        """Remove every fault; safe to call twice.
+        """Remove every fault of the trial. It is safe to call this twice.
 
         With `await_effect`, an outage stays until a probe has noticed it.
         If any toxic cannot be removed, raises the last ProxyError.
@@ -406,9 +428,9 @@ class Phases:
             self._removal = RecoveryStart(began=began, ended=self._clock.now())
 
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
-        """Wait until the system is steady and undamaged, then read back what was written.
+        """Wait until the system has recovered from the faults, then read back what was written.
 
-        Damage that remains is called sticky.
+        It must be steady and undamaged. Damage that remains is called sticky.
         `since_s` is when the recovery began, in seconds of the run; by default, at the revert.
         """
         self._move(TrialEvent.RECOVER)
@@ -432,7 +454,10 @@ class Phases:
         self._rot_watch.conclude()
 
     def _is_undisturbed(self) -> bool:
-        """Return whether the test has applied no fault and timed no repair since this trial."""
+        """Return whether the test has begun no fault and no other trial since this trial ended.
+
+        A repair that `expect_recovery` times counts as a trial.
+        """
         ended = self.history.ended or 0.0
         histories = self._trials.histories if self._trials else []
         others = [history for history in histories if history is not self.history]
@@ -440,7 +465,10 @@ class Phases:
         return not has_successor and not self._log.disruptions_since(ended)
 
     def _resume(self, *, watch_s: float = 0.0, within_s: float | None = None) -> records.Trial:
-        """Go on observing a finished trial, wait for its recovery, and judge it again."""
+        """Go on observing the system after a trial has ended, and judge that trial again.
+
+        This includes another wait for the recovery.
+        """
         observer = self._observer
         with self._cleanup:
             self._reserve()
@@ -457,13 +485,13 @@ class Phases:
             return self.finish()
 
     def aftershock(self) -> None:
-        """Cause an ordinary event, to see whether damage survives it or latent damage appears."""
+        """Cause an ordinary event after the faults, such as a restart, to reveal hidden damage."""
         run_aftershock(self._observer)
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
-        """Judge the history, then store and return the record.
+        """Judge the trial from its history, then store and return its record.
 
-        `sticky` overrides what `recover` found.
+        `sticky` says whether damage has remained, and overrides what `recover` found.
         """
         if sticky is not None:
             self.history.sticky = sticky
@@ -497,9 +525,10 @@ class Phases:
     def explore(
         self, hold: Callable[[], None], *, is_decided: Callable[[], bool], grace_s: float
     ) -> records.Trial:
-        """Run the whole trial for a search, which judges the history by itself.
+        """Run a whole trial for an automatic search for harmful faults, and return its record.
 
-        The faults last while `hold` runs. If `is_decided` then says that harm is proven,
+        The search judges the history by itself. The faults last while `hold` runs.
+        If `is_decided` then says that harm is proven,
         the trial waits only `grace_s` seconds for a recovery.
         Raises InvalidTrial if the system is not steady before the faults.
         """
@@ -514,12 +543,15 @@ class Phases:
             return self.finish()
 
     def snapshot(self, why: str) -> records.Trial:
-        """Return the evidence so far, as a record that is INVALID for the reason `why`."""
+        """Return a record of an unfinished trial's evidence so far, without a verdict.
+
+        The record is INVALID for the reason `why`.
+        """
         doubts = [*self.history.doubts, Doubt(why)]
         return judge_history(msgspec.structs.replace(self._findings().history, doubts=doubts))
 
     def _findings(self) -> TrialFindings:
-        """Return what the checkers say about everything that has happened so far."""
+        """Return what the checkers find in the trial's history so far."""
         if not self._is_judged:
             self._observer.fetch_all()
         return TrialFindings(self.history)

@@ -17,7 +17,7 @@ from straybit.chaos.trial.observer import Observer
 
 
 class ProbeChoice:
-    """The probes for each part of one trial."""
+    """Chooses which probes a trial runs to notice a fault, and which to confirm the recovery."""
 
     def __init__(self, observer: Observer) -> None:
         self._observer = observer
@@ -41,19 +41,19 @@ class ProbeChoice:
         return [*symptoms, *self._observer.probes_of_faults()]
 
     def for_dependents(self, since: float) -> list[HealthProbe]:
-        """Return the probes of the dependents that no fault has taken away."""
+        """Return the probes of those callers that no fault has stopped or cut off."""
         away = set(map(short_name, self._observer.cut_off()))
         probes = self._system.health_probes(is_disrupted=True, since=since)
         return [probe for probe in probes if probe.dependent and probe.dependent not in away]
 
     def for_interlude(self) -> list[HealthProbe]:
-        """Return the probes that show a node's return between two faults."""
+        """Return the probes that show whether a node works again, between two faults of a trial."""
         return self._with_state(_independent(self._all()))
 
     def for_recovery(self, extra: Sequence[HealthProbe]) -> list[HealthProbe]:
-        """Return all probes, for the recovery.
+        """Return all probes that must pass before the system counts as recovered.
 
-        Those of dependents come last, so that their failure shows that the stores work.
+        Those of callers come last, so that their failure shows that the stores work.
         """
         probes = self._all()
         dependents = [probe for probe in probes if probe.dependent]
@@ -78,14 +78,14 @@ class ProbeChoice:
         return [*observer.probes_of_faults(), *_independent(of_system), *of_stores, *dependents]
 
     def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
-        """Insert the probe of the state just before the probes that could repair the state."""
+        """Add the check for wrong data to some probes, before those that could overwrite it."""
         readers = [probe for probe in probes if not probe.overwrites]
         writers = [probe for probe in probes if probe.overwrites]
         return [*readers, self.state, *writers]
 
 
 def basic_probes(system: InstrumentedSystem) -> list[HealthProbe]:
-    """Return the system's own probes of its nodes, for a time without a disruption."""
+    """Return the probes of a system's nodes, without its callers, for use while none is down."""
     return _independent(system.health_probes(is_disrupted=False))
 
 

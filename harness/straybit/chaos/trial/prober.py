@@ -50,9 +50,10 @@ A failure can then say how long the recovery really took.
 
 
 class Prober:
-    """Runs the probes of an observer's system, and then any `extra` ones.
+    """Probes the system under test until a fault shows, or until it has recovered.
 
-    The wait for a recovery ends early if it `is_hopeless` after a failed round.
+    For a recovery, the `extra` probes must pass, too.
+    The wait for it ends early if `is_hopeless` returns true after a round of probes has failed.
     """
 
     def __init__(
@@ -77,7 +78,7 @@ class Prober:
 
     @property
     def symptom_timeout_s(self) -> float:
-        """How long to wait for a fault to show."""
+        """How many seconds to wait until a probe notices a fault."""
         timeout_s = PROBLEM_TIMEOUT_S * self._subject.traits.slow_motion
         return max(timeout_s, self._history.budgets["recovered"])
 
@@ -95,7 +96,7 @@ class Prober:
         return self._history.probes[-1].problems[0] if is_broken else ""
 
     def await_each_symptom(self) -> None:
-        """Wait until each outage of the trial's plan that is still active has shown."""
+        """Wait until probes have noticed each active fault of the trial that causes an outage."""
 
         def have_all_shown() -> bool:
             self.look_for_symptom()
@@ -106,7 +107,7 @@ class Prober:
             self._clock.wait_until(have_all_shown, self.symptom_timeout_s, every_s=self._every_s)
 
     def await_dependents(self, within_s: float) -> None:
-        """Probe the dependents during the faults, until they work steadily or time is up."""
+        """Probe the callers during the faults, until they work steadily or the time is up."""
         probes = self._choice.for_dependents(since=self._clock.now())
         deadline = self._observer.deadline(within_s)
 
@@ -128,7 +129,10 @@ class Prober:
     # -- between two faults ------------------------------------------------------------------------
 
     def await_return(self) -> None:
-        """Wait for one good round of probes. A node may still be catching up by then."""
+        """Wait until a node works again between two faults, as one good round of probes shows.
+
+        The node may still be catching up with the data by then.
+        """
 
         def is_back() -> bool:
             probes = self._choice.for_interlude()
@@ -140,7 +144,10 @@ class Prober:
             self._clock.wait_until(is_back, timeout_s, every_s=self._every_s)
 
     def check_caught_up(self, since: float, *, only: HealthProbe | None) -> tuple[str, ...]:
-        """Run all probes, and look for the writes from before `since`; or run `only` one probe."""
+        """Check that the nodes work and have all writes from before `since`; return problems.
+
+        With `only`, run that one probe instead.
+        """
         probes = [only] if only else self._choice.for_interlude()
         problems = self._run_round(probes, stage=TrialStage.INTERLUDE)
         return problems if problems or only else self._check_lag(since)
@@ -173,8 +180,9 @@ class Prober:
     # -- after it ----------------------------------------------------------------------------------
 
     def await_recovery(self, within_s: float | None = None) -> None:
-        """Probe until the system is steady and undamaged, or until the time is up; then audit it.
+        """Wait until the system has recovered from a trial's faults, and read back all data.
 
+        Probes run until it is steady and undamaged, or until the time is up.
         `within_s` counts from the start of the recovery; the default depends on the budget.
         A busy machine also gets the time that it has lost.
         """
@@ -202,7 +210,7 @@ class Prober:
                 audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
 
     def read_back(self, within_s: float | None = None) -> None:
-        """Read back what the traffic and the test have written.
+        """Read back the S3 objects that straybit and the test have uploaded during a trial.
 
         `within_s` is as for `await_recovery`.
         """
@@ -237,8 +245,9 @@ class Prober:
             self._observer.read_state()
 
     def _limit_workload(self, latest: ProbeRound) -> None:
-        """Let the model's workload go on for as long as a series of good probes should take.
+        """Limit the writes to the model of S3 while probes confirm that it has recovered.
 
+        The workload goes on only for as long as a series of good probes should take.
         If processors are short, the probes take longer, and more writes would slow them further.
         """
         workloads = self._observer.workloads
@@ -250,18 +259,18 @@ class Prober:
             workloads.rests_from = latest.began + self._subject.steady_rounds * self._every_s
 
     def check_recovered(self) -> tuple[str, ...]:
-        """Run one round of all probes, and return its problems."""
+        """Run each probe of the system's recovery once, and return the problems found."""
         probes = self._choice.for_recovery(self._extra)
         return self._run_round(probes, always_state=self._counts_passing_damage())
 
     def check_health(self) -> tuple[str, ...]:
-        """Run one round of probes without reading the state, and return its problems."""
+        """Probe the health of the nodes once, without comparing data, and return the problems."""
         return self._run_round(basic_probes(self._subject.system))
 
     def _counts_passing_damage(self) -> bool:
-        """Return whether a wrong value counts as damage now, even if it goes away.
+        """Return whether a wrong value in a node counts as damage now, even if it goes away.
 
-        If not, only the final state matters, and reading others would delay the probes.
+        If not, only the final state matters, and reading earlier ones would delay the probes.
         """
         excused_from, excused_until = excused_span(self._history)
         return not excused_from <= self._clock.now() < excused_until
@@ -277,7 +286,10 @@ class Prober:
         return OVERRUN_FACTOR * self._subject.timeout_s(history.budgets, budget)
 
     def has_reached_limit(self) -> bool:
-        """Return whether a resource limit has voided the trial, so that waiting is pointless."""
+        """Return whether a container has hit a resource limit, which leaves no verdict.
+
+        Further waiting is then pointless.
+        """
         history = self._history
         return not history.is_repair and bool(self._subject.system.limits_reached(history.start))
 
@@ -330,9 +342,10 @@ class Prober:
         reads_all: bool = False,
         stage: TrialStage | None = None,
     ) -> tuple[str, ...]:
-        """Run probes until one fails. With `always_state`, the state is read even then.
+        """Run probes in order until one fails, record the results, and return the problems.
 
-        With `reads_all`, so is everything that cannot overwrite damage.
+        With `always_state`, the probe that compares the state runs even after a failure.
+        With `reads_all`, so does every probe that cannot overwrite damage.
         """
         results: list[ProbeResult] = []
         state = self._choice.state

@@ -18,10 +18,12 @@ from straybit.journal.records import Recovery
 
 
 class Repair:
-    """Times and judges one repair. `extra` probes must pass, too.
+    """Times and judges a system's recovery from a repair that the test itself makes.
 
+    The `extra` probes must pass, too.
     If `is_in_trial` is true, the surrounding trial collects the notices and judges any harm.
-    `began` and `ended` are the times of the block. `recovery` is set if its time has a verdict.
+    `began` and `ended` are the times of the `with` block that makes the repair.
+    `recovery` is set if the recovery time has a verdict.
     """
 
     def __init__(
@@ -37,7 +39,7 @@ class Repair:
 
     @contextmanager
     def timed(self, fault_ended: Callable[[], float | None] = lambda: None) -> Iterator[None]:
-        """Measure the time from the start of the block until the system works steadily.
+        """Measure the time from the start of a repair in a `with` block until the system works.
 
         If `fault_ended` returns an earlier time after the block, the measurement counts from then.
         Raises TrialFailed for any harm, and if the system recovers too late or not at all.

@@ -12,9 +12,9 @@ from straybit.chaos.trial.failures import fail, void
 
 
 def check_lost_time(history: TrialHistory, limit_s: float) -> None:
-    """Raise TrialFailed if a restore lost more than `limit_s` seconds of writes.
+    """Raise TrialFailed if restoring a backup lost more than `limit_s` seconds of writes.
 
-    Raise InvalidTrial if such a loss could not have shown.
+    Raise InvalidTrial if the trial could not have revealed such a loss.
     """
     if not (restores := find_restores(history)):
         void(history, "straybit has written nothing, so the lost time is not known")

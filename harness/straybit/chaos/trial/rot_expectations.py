@@ -17,7 +17,10 @@ from straybit.chaos.instruments import InstrumentedSystem
 def check_rot_detected(
     findings: TrialFindings, by: str | None, within_s: float, *, system: InstrumentedSystem
 ) -> None:
-    """Check that `by` (default: any check) noticed each damaged file."""
+    """Check that the system detected each file with bit rot within `within_s` seconds.
+
+    `by` names the check that must detect it; by default, any check counts.
+    """
     for rot in findings.rots:
         took_s = rot.detected_after_s(by)
         damage = f"the damage in {rot.rot.receipt}"
@@ -41,7 +44,7 @@ def check_rot_detected(
 
 
 def check_repaired(findings: TrialFindings, within_s: float) -> None:
-    """Check that each damaged node had the right data within `within_s` seconds of the damage."""
+    """Check that each node with bit rot had the right data again within `within_s` seconds."""
     for rot in findings.rots:
         receipt = rot.rot.receipt
         if rot.repaired_at is None:
@@ -63,7 +66,10 @@ def check_repaired(findings: TrialFindings, within_s: float) -> None:
 
 
 def with_suggested_checks(message: str, findings: TrialFindings) -> str:
-    """Add suggested checks to a failure that may be a node's refusal of a damaged file."""
+    """Add suggestions for the key `checks` to the failure message of a trial with bit rot.
+
+    The failure may only be a node's refusal of the damaged file. Add none if data was wrong.
+    """
     if not findings.rots or findings.has_wrong_data:
         return message
     return "\n".join([message, *findings.history.suggested_checks])

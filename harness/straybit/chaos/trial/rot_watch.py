@@ -22,7 +22,10 @@ LAST_READ_TIMEOUT_S = 2.0
 
 
 class RotWatch:
-    """Applies and follows the bit rot of one trial. Without any, its methods do nothing."""
+    """Applies the bit rot faults of one trial, and records how the nodes react.
+
+    In a trial without bit rot, its methods do nothing.
+    """
 
     def __init__(self, observer: Observer, faults: Sequence[Fault]) -> None:
         self._observer = observer
@@ -32,7 +35,7 @@ class RotWatch:
 
     @property
     def _damages(self) -> list[FileDamage]:
-        """The damage that has been done so far."""
+        """The damage to files that the trial's bit rot faults have done so far."""
         return [
             fault.damage
             for fault in self._faults
@@ -40,7 +43,7 @@ class RotWatch:
         ]
 
     def begin(self, faults: Sequence[Fault]) -> None:
-        """Damage the files, and wait until their nodes work again or refuse to.
+        """Apply bit rot to files, and wait until their nodes work again or refuse to.
 
         The workload pauses meanwhile, because a write could replace the damage before any read.
         """
@@ -70,7 +73,10 @@ class RotWatch:
         )
 
     def settle(self) -> None:
-        """Read until the node has dealt with the damage, and give wrong data time to spread."""
+        """Read from each node with bit rot until it detects or repairs the damage.
+
+        If a read returns wrong data, give that time to spread instead.
+        """
 
         def is_decided(findings: RotFindings) -> bool:
             if findings.wrong:
@@ -83,11 +89,14 @@ class RotWatch:
         self.wait_until(is_decided, self._history.budgets["detected"])
 
     def is_hopeless(self) -> bool:
-        """Return whether a damaged node rules out a recovery. Call it after a failed round."""
+        """Return whether a node with bit rot rules out the system's recovery.
+
+        Call this after a round of probes has failed.
+        """
         return bool(self._history.rot) and (self._is_any_down() or self._has_server_hung())
 
     def _has_server_hung(self) -> bool:
-        """Return whether a single server that has logged its damage still fails after one budget.
+        """Return whether an unreplicated server still fails a full budget after logging bit rot.
 
         A second budget would only wait for a repair, for which that server has no source.
         """
@@ -104,7 +113,7 @@ class RotWatch:
         return any(rot.has_named_damage and not rot.latest.file.is_repaired for rot in rots)
 
     def _is_any_down(self) -> bool:
-        """Return whether a damaged node is not coming back, so that nothing can recover."""
+        """Return whether a node with bit rot is down for good, so that no recovery is possible."""
         self._observer.fetch_exits()
         self._observer.fetch_notices()
         rots = [RotFindings(rot, self._history) for rot in self._history.rot]
@@ -113,7 +122,7 @@ class RotWatch:
         return any(rot.rounds[-1].is_down for rot in self._history.rot)
 
     def conclude(self) -> None:
-        """Read once more after the recovery, and find out which other nodes have the damage."""
+        """Read the data again after a recovery from bit rot, and see where the damage spread."""
         if not self._damages:
             return
         self._run_round()
@@ -129,7 +138,7 @@ class RotWatch:
                 rot.reads_without_node = tuple(damage.read_without_node())
 
     def _has_caught_up(self, findings: RotFindings) -> bool:
-        """Return whether no read lacks data any more, or the budget for that is used up."""
+        """Return whether reads after bit rot no longer miss data, or the time for that is up."""
         rounds = findings.rot.rounds
         if any(probes.reads_with(ReadResult.WRONG) for probes in rounds):
             return True
@@ -144,9 +153,9 @@ class RotWatch:
         return not lacking or rounds[-1].began >= since + self._history.budgets["recovered"]
 
     def wait_until(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
-        """Probe and read until each damaged file `is_done`, or its node is down.
+        """Probe and read each node with bit rot until `is_done` says so, or the node is down.
 
-        A busy machine gets longer.
+        On a busy machine, the timeout is extended.
         """
         history = self._history
 

@@ -20,7 +20,7 @@ _ROUNDING_S = 10**-_DIGITS
 
 @dataclass(frozen=True)
 class PlanChange:
-    """Faults that begin, or end, at one time of the plan."""
+    """An entry in a trial's schedule: the faults that begin, or end, at one moment."""
 
     at_s: float
     faults: Sequence[Fault]
@@ -33,7 +33,10 @@ class PlanChange:
 
 
 class Schedule:
-    """The timed changes of a plan that are still to come. `slow_motion` stretches their times."""
+    """The queue of moments at which a trial's faults have yet to begin or end.
+
+    `slow_motion` is a factor that stretches their times.
+    """
 
     def __init__(self, plan: Iterable[BoundStep], slow_motion: int) -> None:
         self.changes: deque[PlanChange] = deque()
@@ -47,7 +50,10 @@ class Schedule:
         self._zero: float | None = None
 
     def due(self, now: Callable[[], float]) -> Iterator[PlanChange]:
-        """Yield the changes whose time has come. The plan's clock stands still during each one."""
+        """Yield the scheduled starts and ends of faults whose time has come.
+
+        The schedule's clock stands still while each of them is handled.
+        """
         if self._zero is None:
             self._zero = now()
         while self.changes and now() >= self._zero + self.changes[0].at_s - _ROUNDING_S:
@@ -56,7 +62,7 @@ class Schedule:
             self._zero = now() - change.at_s
 
     def skip_wait(self) -> None:
-        """Make the next change due now."""
+        """Make the next scheduled start or end of a fault due now."""
         self._zero = -math.inf
 
 

@@ -15,7 +15,10 @@ from straybit.target import System
 
 @dataclass(eq=False, kw_only=True)
 class SharedState(ABC):
-    """The part of `Trials` that a trial uses. Importing `Trials` there would be circular."""
+    """The state that all trials of one test share, such as the failures not yet raised.
+
+    It is the part of `Trials` that a trial uses. Importing `Trials` there would be circular.
+    """
 
     unnamed: dict[Any, TrialFailed] | None = None
     """By trial, the failures to raise at the end of the test, unless it calls `expect_outcome`.
@@ -29,15 +32,18 @@ class SharedState(ABC):
     @property
     @abstractmethod
     def gives_advice(self) -> bool:
-        """Whether a failure gets advice at the end of the test."""
+        """Whether advice is added to a failure's message at the end of the test."""
 
     @property
     @abstractmethod
     def histories(self) -> list[TrialHistory]:
-        """The history of each trial and repair that has begun, in order."""
+        """The history of each trial and timed repair that the test has begun, in order."""
 
 
 def shared_state_of(system: System) -> SharedState | None:
-    """Return the state of a system's `Trials`, or None if its trials are created in another way."""
+    """Return the state that the current test's trials on a system share.
+
+    Return None if the system's trials are not created by `Trials`.
+    """
     trials: object = system.trials
     return trials if isinstance(trials, SharedState) else None

@@ -18,8 +18,9 @@ from straybit_faults.client import ProxySilentError
 
 
 class StarvationWatch:
-    """Watches the machine during a whole test.
+    """Tells whether a test's error is due to a busy machine, or to straybit's own tools.
 
+    It measures the machine's load during the whole test.
     `last_reply` returns the latest reply that one of straybit's S3 clients got.
     `timeouts` are the errors of straybit's other clients for a service that did not answer.
     """
@@ -45,7 +46,7 @@ class StarvationWatch:
         self._host.__exit__(None, None, None)
 
     def explain(self, error: Exception) -> InvalidTrial | None:
-        """Return why a test that raised `error` has no verdict, or None if it has failed."""
+        """Return why a test that raised `error` has no verdict, or None for a real failure."""
         if isinstance(error, InvalidTrial):
             return error
         first_line = str(error).partition("\n")[0] or type(error).__name__
@@ -74,7 +75,10 @@ class StarvationWatch:
 
 
 def find_engine_failure(backend: Backend, earlier_exits: int) -> str:
-    """Return how the engine connection failed, ignoring the first `earlier_exits` exits; or ""."""
+    """Return why the connection to the container engine failed, or "" if it did not.
+
+    Ignore the first `earlier_exits` exits that the backend has recorded.
+    """
     for exit in backend.exits()[earlier_exits:]:
         if exit.service == ENGINE:
             return exit.host

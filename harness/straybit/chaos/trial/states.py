@@ -10,14 +10,17 @@ from straybit.target import Late, State, Step
 
 
 class Lacking(dict[str, object]):
-    """A service's state that consists of the facts which the service lacks.
+    """The state of a service that lacks some data, given as the entries that it lacks.
 
-    They count as lost unless it gets them back.
+    They count as lost unless the service gets them back.
     """
 
 
 class Unreadable(dict[str, object]):
-    """The state of a service that could not be read. It may have answered with this `error`."""
+    """A placeholder for the state of a service whose data could not be read.
+
+    `error` is what the service answered, if anything.
+    """
 
     def __init__(self, error: str) -> None:
         super().__init__()
@@ -25,7 +28,10 @@ class Unreadable(dict[str, object]):
 
 
 def differences(baseline: State, current: State) -> Iterator[Damage]:
-    """Yield every fact that differs from the baseline. New and silent services are skipped."""
+    """Yield every value in the services' state that differs from the state before the faults.
+
+    Skip the services that are new, or whose state is not known.
+    """
     for service, facts in current.items():
         expected = baseline.get(service)
         if facts is None or expected is None or facts == expected:
@@ -46,7 +52,10 @@ def differences(baseline: State, current: State) -> Iterator[Damage]:
 
 
 def silent_services(baseline: State, current: State) -> tuple[str, ...]:
-    """Return the services that do not answer, cannot be read or are behind."""
+    """Return the services whose state is not known.
+
+    Such a service does not answer, cannot be read, or is behind the others.
+    """
     unknown = Late | Unreadable | None
     return tuple(service for service in baseline if isinstance(current.get(service), unknown))
 
@@ -59,7 +68,7 @@ def compare_states(
     at: float = 0.0,
     step: Step = None,
 ) -> StateReading:
-    """Return how a state differs from the baseline."""
+    """Compare the services' state with that before the faults, and return the differences."""
     damages = sorted(differences(baseline, current))
     silent = silent_services(baseline, current)
     if not damages and not silent:

@@ -16,11 +16,9 @@ from straybit_faults.flip import Flip
 
 
 class TrialSteps:
-    """The faults of one trial, bound to its system and listed in its history, flips first.
+    """The faults of one trial and their schedule. It lists them in the history, flips first.
 
-    Flips come first.
-
-    `untimed` are the faults that last for the whole block, and `schedule` has the others.
+    `untimed` are the faults that last for the whole `with` block, and `schedule` has the others.
     """
 
     def __init__(
@@ -37,7 +35,10 @@ class TrialSteps:
         self.add(ordered)
 
     def add(self, steps: Sequence[BoundStep]) -> None:
-        """Make steps part of the plan. Raises FlipIdError, and ValueError for two equal flips."""
+        """Add faults, with their times, to the trial and to its history.
+
+        Raises FlipIdError, and ValueError for two equal flips.
+        """
         planned = [PlannedStep(step.fault.name, step.at_s, step.for_s, step.part) for step in steps]
         flips = [(str(step.fault.flip), step.part, step.at_s) for step in steps if step.fault.flip]
         for step in steps:
@@ -60,14 +61,14 @@ class TrialSteps:
 
     @property
     def damages_files(self) -> bool:
-        """Whether any fault is bit rot."""
+        """Whether any fault of the trial is bit rot."""
         return any(fault.damage for fault in self.faults)
 
     @property
     def stopped(self) -> set[str]:
-        """The nodes that the trial stops at the same time, or in a roll.
+        """The nodes that the trial stops together, or one by one in a rolling restart.
 
-        A timed plan may fail over.
+        Other faults with a schedule do not count, since the store may fail over between them.
         """
         faults = [one for one in self.faults if one.comes_last or one.takes_turns] + self.untimed
         stops = (fault for fault in faults if fault.halts and not self.damages_files)

@@ -25,7 +25,10 @@ from straybit.chaos.trial.phases import Phases
 
 
 class StoreTrial(Phases):
-    """The methods of `Trial` that are about stores. It calls `_check_workload` after its block."""
+    """The methods of `Trial` that act on stores and check their promises.
+
+    `Trial` calls `_check_workload` after its `with` block.
+    """
 
     _promises: tuple[Promise, ...] = ()
     _outage_limits: tuple[float, ...] = ()
@@ -89,7 +92,7 @@ class StoreTrial(Phases):
         self._was_available = True
 
     def _confirm_available(self) -> None:
-        """Wait again until writes succeed, if the test has called `expect_available`.
+        """Wait again for writes to succeed, before a trial with `expect_available` ends.
 
         They may have failed again, since a new leader may close connections.
         """
@@ -176,7 +179,10 @@ class StoreTrial(Phases):
         require_workload(self.history, method)
 
     def _check_workload(self) -> None:
-        """Check the expectations of the block that cover the whole time of the fault."""
+        """Check the test's expectations of the stores that cover the whole time of the faults.
+
+        These are availability, promises and outages, as stated inside the trial's `with` block.
+        """
         history = self.history
         if self._was_available and history.available_within_s and history.reverted:
             check_available(history, history.available_within_s, until=history.reverted)

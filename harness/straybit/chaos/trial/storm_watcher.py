@@ -7,7 +7,7 @@ from straybit.journal.storms import StormRecord
 
 
 class StormWatcher:
-    """A receiver of a storm's events. This base class ignores them all.
+    """Callbacks that are told about a storm's progress. This base class ignores them all.
 
     The storm's record is the same object throughout, and grows.
     """
@@ -16,10 +16,10 @@ class StormWatcher:
         """Handle the start of a storm, before its first round."""
 
     def round_began(self, storm: StormRecord, plan: str) -> None:
-        """Handle the start of a round, which is not in the record yet."""
+        """Handle the start of a storm's round, which is not in the storm's record yet."""
 
     def round_ended(self, storm: StormRecord, trial: Trial) -> None:
-        """Handle the end of a round, which is now in the record.
+        """Handle the end of a storm's round, which is now in the storm's record.
 
         Its `trial` has no record if it could not begin.
         """

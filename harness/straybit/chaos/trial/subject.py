@@ -32,7 +32,7 @@ _EARLIER_TRIALS: WeakKeyDictionary[Backend, EarlierTrials] = WeakKeyDictionary()
 
 
 class Subject:
-    """The system of one trial, and how patiently to observe it.
+    """The system under test as one trial sees it, with the settings for how long to wait for it.
 
     `requests` has what the test itself sends, if there is a test.
     """
@@ -60,14 +60,17 @@ class Subject:
         self._min_timeouts = BUDGETS if system.is_own else {}
 
     def timeout_s(self, budgets: Mapping[str, float], name: str) -> float:
-        """Return how long to wait for the phase that a budget limits.
+        """Return how many seconds to wait for what a budget limits, such as a recovery.
 
-        The model gets at least the default budget, so that an overrun can be measured.
+        The model of S3 gets at least the default budget, so that an overrun can be measured.
         """
         return max(budgets[name], self._min_timeouts.get(name, 0.0) * self.traits.slow_motion)
 
     def stopped(self) -> set[str]:
-        """Return the services that are down on purpose, also by a `System`'s own methods."""
+        """Return the services that were taken down on purpose.
+
+        That includes those which a user's `System` has stopped with its own methods.
+        """
         # The released `Backend` only has lines, such as "db is paused".
         return {line.partition(" ")[0] for line in self.backend.away()}
 

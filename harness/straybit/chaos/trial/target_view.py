@@ -26,7 +26,7 @@ from straybit_faults.wire import Direction
 
 
 class TargetView(Guard):
-    """Adds uploads to the traffic and the probes of a system that has S3 endpoints.
+    """A wrapper that adds S3 uploads to the traffic and the probes of a user's system.
 
     With a `checksum` other than the default, these uploads are the only traffic.
     `workload` replaces all traffic, and `steady` all probes.
@@ -111,7 +111,7 @@ class TargetView(Guard):
 
     @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """Prepare for more flips, and plan the uploads that carry them.
+        """Prepare for more flips in a running trial, and plan S3 uploads for them to hit.
 
         Raises InvalidTrial if the uploads fail even without the flips.
         """
@@ -120,7 +120,7 @@ class TargetView(Guard):
             raise InvalidTrial(failures[0])
 
     def _plan_uploads(self, flips: Sequence[Flip] = ()) -> tuple[str, ...]:
-        """Plan further uploads, and return how they failed when tried without a fault."""
+        """Plan S3 uploads for flips to hit, try them without a fault, and return any failures."""
         self.uploads = self.uploads or GeneratedTraffic(self.backend.clock.now)
         plan = partial(
             plan_uploads,
@@ -148,9 +148,9 @@ class TargetView(Guard):
 
     @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
-        """Return the system's probes and those of S3, or the test's own probe instead.
+        """Return the system's probes and S3 upload probes, or the test's own probe instead.
 
-        The probes of dependents are always included, so that the history can name them.
+        The probes of callers are always included, so that the history can name them.
         """
         probes = list(super().health_probes(is_disrupted=is_disrupted, since=since))
         if self._custom_probe is not None:

@@ -140,9 +140,9 @@ class Trial(StoreTrial):
             self._check_workload()
 
     def _failure_behind(self, error: BaseException) -> TrialFailed | None:
-        """Return the harm that was seen before an expectation ended the block without a verdict.
+        """Return a failure for any harm that a trial saw before an error left it with no verdict.
 
-        The test would otherwise run again, and might then pass.
+        Without it, the test would run again, and might then pass.
         """
         if not isinstance(error, InvalidTrial) or self._expected or not self._options.raises:
             return None
@@ -154,7 +154,7 @@ class Trial(StoreTrial):
         )
 
     def _keep_evidence(self, error: BaseException) -> None:
-        """Record a trial whose block raised, for the report of its test.
+        """Record a trial whose `with` block raised an exception, for the report of its test.
 
         After a failed expectation, the trial runs to its end, to show what the fault did.
         """
@@ -176,7 +176,7 @@ class Trial(StoreTrial):
                 self._add_later_harm(error)
 
     def _add_later_harm(self, error: TrialFailed) -> None:
-        """Begin the message of a failed expectation with any harm that showed later."""
+        """Prefix the message of a trial's failed expectation with any harm that showed later."""
         harm = next(describe_harm(self._findings()), "")
         if self._findings().has_wrong_data and not isinstance(error, CommandError):
             blame_harm(error, self.history)
@@ -201,10 +201,12 @@ class Trial(StoreTrial):
         steady_rounds: int = PROBES,
         may_end: Callable[[], bool] = lambda: False,
     ) -> None:
-        """Run the whole trial for a storm, which judges the history by itself.
+        """Run the whole trial as one round of a storm, which judges the history by itself.
 
-        A step ends early once it `may_end`, and `steady_rounds` good probes in a row are enough.
-        The data is read back even if a step fails. Raises InvalidTrial if the system is not steady.
+        A timed fault ends early once `may_end` returns true.
+        `steady_rounds` good probes in a row are enough for a recovery.
+        The data is read back even if a fault fails.
+        Raises InvalidTrial if the system is not steady.
         """
         self._subject.steady_rounds = min(steady_rounds, self._subject.steady_rounds)
         try:
@@ -250,7 +252,7 @@ class Trial(StoreTrial):
 
     @override
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
-        """Judge the trial, and return its record, with the outcome that the test expects."""
+        """Judge the trial, and return its record, with the test's expected outcome filled in."""
         self.record = with_expected(super().finish(sticky=sticky), self._expected)
         self._suggest_checks()
         return self.record
@@ -333,7 +335,10 @@ class Trial(StoreTrial):
         check_repaired(self._findings(), within_s)
 
     def _watch_rot(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
-        """Wait until each damaged file `is_done`. A finished trial is then judged again."""
+        """Probe and read each node with bit rot until `is_done` says so, or the time is up.
+
+        If the trial has already finished, it is then judged again.
+        """
         if not self._is_judged:
             self._driver.finish_plan()
             self._rot_watch.wait_until(is_done, timeout_s)
@@ -346,7 +351,7 @@ class Trial(StoreTrial):
 
     @property
     def rot_receipts(self) -> list[RotReceipt]:
-        """The `node`, `path` and `changes` of each `BitRot`.
+        """The receipt of each bit rot fault of the trial, with its `node`, `path` and `changes`.
 
         A change has an `offset`, and the bytes `before` and `after` in hexadecimal.
         """
@@ -476,7 +481,10 @@ class Trial(StoreTrial):
             self._check_outcome(self.record)
 
     def _check_or_defer(self, record: records.Trial) -> None:
-        """Check the outcome, but defer a failure if the test can still call `expect_outcome`."""
+        """Check a trial's outcome, but defer a failure to the end of the test where possible.
+
+        Until then, the test can still declare that outcome with `expect_outcome`.
+        """
         if not self._options.raises:
             return
         deferred = self._deferred_failures()

@@ -86,7 +86,7 @@ class Trials(SharedState):
         tracer: Tracer | None = None,
         workload: WorkloadChoice = None,
     ) -> Trial:
-        """Return a trial of these flips.
+        """Create a trial of the given flips and other faults, for the current test.
 
         `on` is a variant of the system, for example with other traffic.
         Raises FlipIdError for an impossible flip, and says what is possible.
@@ -125,7 +125,10 @@ class Trials(SharedState):
 
     @contextmanager
     def void_at_limits(self) -> Iterator[None]:
-        """Turn a failure of the block into InvalidTrial if a container has reached a limit."""
+        """Leave a test without a verdict if it fails after a container hit a resource limit.
+
+        This turns a failure in the `with` block into InvalidTrial.
+        """
         __tracebackhide__ = True
         system = self.system
         began = system.backend.clock.now()
@@ -148,13 +151,19 @@ class Trials(SharedState):
             self.unnamed.pop(trial, None)
 
     def raise_harm(self) -> None:
-        """Raise TrialFailed for harm that the test has not expected, or that came later."""
+        """Raise TrialFailed for harm in a trial that the test has not declared as expected.
+
+        Also raise it if the system has broken again after it recovered.
+        """
         if self.unnamed:
             raise next(iter(self.unnamed.values()))
         self.late_harm.check()
 
     def require_evidence(self) -> None:
-        """Raise TrialFailed for a defect of the system, and InvalidTrial for a gap in the test."""
+        """Keep a test from passing if the system has a defect, or something was not checked.
+
+        Raises TrialFailed for a defect, and InvalidTrial for a gap that the user has not accepted.
+        """
         if not isinstance(self.system, InstrumentedSystem):
             return
         if defects := self.system.find_defects():
@@ -164,29 +173,32 @@ class Trials(SharedState):
         require_no_gaps([*self.system.find_gaps(), *unread], self.system.accepted_gaps)
 
     def describe_update(self) -> tuple[str, ...]:
-        """Return what the next `up` would change, and what a rehearsal of that has found out."""
+        """Describe what the next `docker compose up` would change, and what testing it showed."""
         system = self.system
         pending = system.describe_pending_update() if isinstance(system, InstrumentedSystem) else ""
         return tuple(dict.fromkeys(filter(None, [pending, *self.update_notes])))
 
     @property
     def gives_advice(self) -> bool:
-        """Whether a failure gets advice, as it does in a test of a user's system.
+        """Whether advice is added to a failure's message, as in a test of a user's system.
 
-        The model's harm has known causes.
+        The model of S3 needs none, since its harm has known causes.
         """
         return self.unnamed is not None and not self.system.is_own
 
     def first_unaccepted(self, failure: TrialFailed) -> TrialFailed | None:
-        """Return the first failure of a test that is not accepted, or None if all are.
+        """Return a test's first failure whose harm the test has not accepted as a risk.
 
-        None if all are accepted.
+        Return None if all are accepted.
         """
         candidates = (failure, *(self.unnamed or {}).values())
         return next((one for one in candidates if not is_accepted(one, self.accepted)), None)
 
     def investigate(self, failure: TrialFailed) -> None:
-        """Add evidence on the causes of a test's failure to its history. This may repair a copy."""
+        """Gather evidence on why a test failed, and add it to the failed trial's history.
+
+        That may repair the copy of the application.
+        """
         risks = unaccepted_risks(failure, self.accepted)
         if not risks or not isinstance(self.system, InstrumentedSystem):
             return
@@ -197,7 +209,7 @@ class Trials(SharedState):
                 trial.experiment()
 
     def add_advice(self, failure: TrialFailed) -> None:
-        """Add the causes of a failure, and the defects of the system, to its message."""
+        """Add its causes, and any defects of the system, to the message of a test failure."""
         advice: list[Advice | Defect] = []
         if self.gives_advice or self.accepted:
             advice += advise(failure, self.system, self.accepted)
@@ -221,7 +233,7 @@ class Trials(SharedState):
 
     @property
     def is_running(self) -> bool:
-        """Whether a trial has begun and not ended."""
+        """Whether one of the test's trials has begun and not ended."""
         return self.running is not None
 
     @property
@@ -259,7 +271,7 @@ def target_command(
     aftershock: bool,
     provoke: str = "",
 ) -> str:
-    """Return the command that replays these flips on the target `name`."""
+    """Return the `straybit replay` command that repeats the given flips on a named target."""
     words = ["straybit", "replay", *map(str, flips), "--target", name]
     if provoke:
         words += ["--provoke", provoke]

@@ -13,13 +13,16 @@ T = TypeVar("T")
 
 
 class WithBlocks:
-    """The context managers that the cluster returned to one test."""
+    """Tracks the context managers that `cluster` gave a test, to find those never entered."""
 
     def __init__(self) -> None:
         self._unentered: dict[AbstractContextManager[object], str] = {}
 
     def track(self, method: str, manager: AbstractContextManager[T]) -> AbstractContextManager[T]:
-        """Wrap `manager` to record whether it is entered. `method` names its cluster method."""
+        """Wrap a context manager, to record whether the test ever enters it.
+
+        `method` is the name of the method of `cluster` that returned it.
+        """
 
         @contextmanager
         def tracked() -> Iterator[T]:

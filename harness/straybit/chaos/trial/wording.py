@@ -21,7 +21,10 @@ def describe_unexpected(
     suspects: Sequence[str],
     gets_advice: bool = False,
 ) -> str:
-    """Describe an outcome that fails a test. `suspects` are earlier flips that nobody noticed."""
+    """Return the failure message for a trial whose outcome is harmful or unexpected.
+
+    `suspects` are earlier flips that nobody noticed.
+    """
     count = len(record.flips) + len(record.host_faults)
     count = count or len(findings.history.side_faults)
     has_toxic = any(isinstance(flip.aim, ToxicAim) for flip in flips)
@@ -61,7 +64,7 @@ def describe_unexpected(
 def describe_undetected(
     findings: TrialFindings, by: str | None, within_s: float, *, advice: Mapping[str, str]
 ) -> str:
-    """Describe the changed messages that the check `by` has missed.
+    """Return the failure message for flipped messages that the check `by` has not detected.
 
     `advice` has a hint for each check, by its name.
     """
@@ -85,9 +88,9 @@ def describe_undetected(
 
 
 def find_check(name: str, checks: Collection[str]) -> str:
-    """Return the system's spelling of a check's name. Raises UnknownCheckError.
+    """Look up a check's name among the system's checks, also in lower case, and return it.
 
-    A system that lists no checks accepts any name.
+    A system that lists no checks accepts any name. Raises UnknownCheckError.
     """
     if not checks or name in checks:
         return name

@@ -18,7 +18,7 @@ from straybit.chaos.workload.proxies import find_refusal
 
 
 def symptom_probes(observer: Observer) -> list[HealthProbe]:
-    """Return the probes that report how the workloads have felt a fault."""
+    """Return probes that report a fault's effects on the requests of the running workloads."""
     history = observer.history
 
     def symptoms(workload: TrafficProbe) -> list[Problem]:
@@ -31,7 +31,7 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
 
 
 def recovery_probes(observer: Observer) -> list[HealthProbe]:
-    """Return the probes that pass once the nodes and proxies take writes as they did before."""
+    """Return probes that pass once nodes and proxies accept writes as they did before the fault."""
 
     def refusals(workload: TrafficProbe) -> list[Problem]:
         history = observer.history
@@ -64,13 +64,16 @@ def _probing(observer: Observer) -> list[TrafficProbe]:
 
 
 def has_lost_writes(observer: Observer, before: float) -> bool:
-    """Return whether some write from `before` is on no node, while the workloads run."""
+    """Return whether a write from before the given time is missing on every node.
+
+    This reads while the workloads run.
+    """
     workloads = SpotChecker.among(observer.workloads or ())
     return any(workload.is_lost_everywhere(before) for workload in workloads)
 
 
 def find_lag(observer: Observer, since: float) -> list[Problem]:
-    """Return a problem for each node that lacks a write from before `since`.
+    """Return a problem for each node that lacks a write from before the time `since`.
 
     This reads while the workloads run.
     """

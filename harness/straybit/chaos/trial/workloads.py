@@ -47,7 +47,7 @@ HURRIED_SEED_TIMEOUT_S = 1.0
 
 @dataclass(frozen=True)
 class WorkloadStart:
-    """The result of starting workloads: those that run, or why there are none.
+    """The result of starting a trial's workloads: those that run, or why there are none.
 
     With `is_doubt`, the trial has no verdict.
     """
@@ -65,7 +65,7 @@ BeginWorkload = Callable[[bool], WorkloadStart]
 class StormLoad:
     """The settings that a storm passes to its workloads.
 
-    `seconds` is 0 if it is limited by its rounds.
+    `seconds` is the storm's duration, or 0 if it is limited by its number of rounds.
     """
 
     seconds: float
@@ -77,7 +77,10 @@ _TURNED_OFF = WorkloadStart(why_none="--straybit-max-writes=0 turns the workload
 
 
 class Workloads:
-    """Creates a workload for each trial and each timed recovery, once there are `stores`."""
+    """Starts and stops the workloads of a test's trials and timed recoveries.
+
+    There are none until `stores` is set.
+    """
 
     def __init__(self, clock: WorkloadClock, log: FaultLog, slow_motion: int) -> None:
         self.clock = clock
@@ -113,17 +116,23 @@ class Workloads:
 
     @property
     def widest(self) -> str | None:
-        """The name of the workload that a storm has by default; None if that is the usual one."""
+        """The name of the workload that a storm runs if its test chooses none.
+
+        None stands for the default workload, which every trial has.
+        """
         usual = (one for one in reversed(BY_NAME.values()) if one.is_in_every_storm)
         return next((one.name for one in usual if self._stores_for(one)), None)
 
     @property
     def has_data(self) -> bool:
-        """Whether any writes may still be read back."""
+        """Whether a workload has written data that may still be read back."""
         return self.current is not None or self._storm is not None
 
     def leave_out_unsuited(self) -> dict[str, str]:
-        """Try each workload on the stores that may not support it. Return why some do not."""
+        """Try each workload on the stores that may not support it, and skip it where it fails.
+
+        Return the reason for each workload that was skipped somewhere.
+        """
         reasons = {}
         opening = Opening(clock=self.clock, timeout_s=self.seed_timeout_s)
         for workload_type in BY_NAME.values():
@@ -138,7 +147,7 @@ class Workloads:
 
     @contextmanager
     def continuing(self, storm: StormLoad) -> Iterator[None]:
-        """Let all trials of the block share their workloads, which go on between them."""
+        """Keep the same workloads running through all rounds of a storm in a `with` block."""
         self.check_and_end()
         self._adapt(())
         self._storm = storm
@@ -153,12 +162,12 @@ class Workloads:
 
     @property
     def is_in_storm(self) -> bool:
-        """Whether the current workloads go on from one trial to the next."""
+        """Whether a storm is running, so that the workloads go on from one trial to the next."""
         return self._storm is not None and self.current is not None
 
     @property
     def has_unread(self) -> bool:
-        """Whether some data of a storm's earlier rounds has yet to be read in another round."""
+        """Whether data written in a storm's earlier rounds has yet to be read back."""
         return any(workload.has_unread for workload in self.current or ())
 
     def require(self, choice: WorkloadChoice) -> None:
@@ -174,7 +183,7 @@ class Workloads:
     def reserved(
         self, choice: WorkloadChoice = None, *, stopped: Collection[str] = ()
     ) -> Iterator[BeginWorkload]:
-        """End the current workload, and yield a function that starts a new trial's own.
+        """End the running workloads, and yield a function that starts those of a new trial.
 
         `stopped` are the nodes that this trial stops.
         """
@@ -194,11 +203,14 @@ class Workloads:
             store.adapt(stopped)
 
     def begin(self, choice: WorkloadChoice = None, has_update: bool = False) -> WorkloadStart:
-        """Replace the current workloads by the usual one, and those of the `choice`.
+        """Start the workloads of a trial: the default one, and those that `choice` names.
 
-        They store their first data. Raises EarlyLossError if a store lacks some of that,
-        and InvalidTrial if one must not be written.
-        In a storm, the current ones go on instead.
+        They replace the current ones, except in a storm, where those go on.
+
+        The new workloads store their first data.
+        Raises EarlyLossError if a store lacks some of that.
+        Raises InvalidTrial if a store must not be written.
+
         With `has_update`, the stores whose values an `UpdateWatch` compares get no watch.
         """
         if self._storm is not None and self.current is not None:
@@ -236,7 +248,10 @@ class Workloads:
         return list(filter(None, watches))
 
     def _review_rooms(self) -> str:
-        """Return why some store must not be written. During a fault, the last answers hold."""
+        """Return why a store has no room for the workload's writes, or "".
+
+        During a fault, the stores are not asked, and their last answers hold.
+        """
         stores = () if self._log.active else self.stores_in_use
         return next(filter(None, (store.review_room() for store in stores)), "")
 
@@ -285,7 +300,7 @@ class Workloads:
         return [workload for store in stores for workload in opened[store]]
 
     def resume(self) -> WorkloadStart:
-        """Replace the current workload by one that takes over its intact writes.
+        """Start new workloads that take over the intact writes of the current ones.
 
         This is for a system that is broken already, and so cannot store any first data.
         """
