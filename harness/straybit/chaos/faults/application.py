@@ -35,7 +35,10 @@ class Reboot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     stores_late_s: float = STORES_LATE_S
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the faults of this reboot. Raises FlipIdError if the cluster cannot have it."""
+        """Return the faults that simulate a power failure and a reboot on the given cluster.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """
         _require_delay(self, self.stores_late_s)
         machine = site.maintenance.reboot(repr(self), stores_late_s=self.stores_late_s)
         return [_Rebooted(self, machine)]
@@ -51,7 +54,10 @@ class OrderlyReboot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
     stores_late_s: float = 0.0
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the faults of this reboot. Raises FlipIdError if the cluster cannot have it."""
+        """Return the faults that simulate an orderly reboot on the given cluster.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """
         _require_delay(self, self.stores_late_s)
         machine = site.maintenance.orderly_reboot(repr(self), stores_late_s=self.stores_late_s)
         description = "an orderly reboot" if machine.comes_back else "a shutdown and `up`"
@@ -73,13 +79,16 @@ class Update(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the faults of this update. Raises FlipIdError if the cluster cannot have it."""
+        """Return the faults that give one service of the cluster a new container.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """
         change = site.maintenance.update(self.host, repr(self))
         return [ApplicationOutage(self, change, f"the update of {self.host}")]
 
 
 class ApplicationOutage(Fault):
-    """A fault that stops services, and lets the engine or compose start them again.
+    """A fault that stops services, and lets the container engine or compose start them again.
 
     The recovery counts from when all services have been started.
     """
@@ -105,7 +114,10 @@ class ApplicationOutage(Fault):
         self._change.prepare()
 
     def apply(self) -> None:
-        """Stop the services. If that fails, the next test gets another copy."""
+        """Begin the fault by stopping its services.
+
+        If that fails, the next test gets a new copy of the application.
+        """
         self._stop()
         self._is_down = True
         stopped = ", ".join(self.services)
@@ -124,7 +136,10 @@ class ApplicationOutage(Fault):
         return self._change.start() if was_down else ""
 
     def revert(self) -> None:
-        """Start the services, if an error has ended the block before `begin_revert`."""
+        """Start the services that the fault stopped, unless `begin_revert` already has.
+
+        That is needed if an error has ended the trial early.
+        """
         if not is_stopping():
             self.begin_revert()
 

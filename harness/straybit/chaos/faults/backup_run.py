@@ -59,7 +59,10 @@ class _GoodBackup(NamedTuple):
 
 
 class BackupRun:
-    """The backups of one trial. `find_leader` returns where a command runs by default."""
+    """Takes the backups of one trial, optionally with a fault in the middle of them.
+
+    `find_leader` returns the node in which a backup command runs by default.
+    """
 
     def __init__(
         self,
@@ -83,9 +86,9 @@ class BackupRun:
         """Why an interruption may have missed the backup."""
 
     def take(self, interruption: Interruption | None) -> BackupRecord:
-        """Take the backups, and return the one to restore.
+        """Take backups while the workload writes, and return the record of the one to restore.
 
-        Raises CommandError if one fails without a fault.
+        Raises CommandError if a backup fails without a fault.
         """
         if interruption is Interruption.KILL:
             return self._take_with_kills()
@@ -94,7 +97,10 @@ class BackupRun:
         return self._take_in_peace()
 
     def complete(self, record: BackupRecord, follower: BackupFollower) -> BackupRecord:
-        """Return a backup's record with the lags and forgiven keys of one workload."""
+        """Return a backup's record, extended by the writes of one workload that it may lack.
+
+        These are given as the lag of each replica, and as single keys that are excused.
+        """
         forgiven = tuple(sorted(self._forgiven[follower]))
         return replace(record, lags_s=self._lags_s.get(follower, {}), forgiven=forgiven)
 
@@ -105,19 +111,19 @@ class BackupRun:
         return record
 
     def _remember(self, record: BackupRecord) -> _GoodBackup:
-        """Save the details of a good backup, which the next attempt would overwrite."""
+        """Save the details of a successful backup, which the next attempt would overwrite."""
         record.folder = self._drill.inspect_folder()
         return _GoodBackup(record, dict(self._lags_s))
 
     def _fall_back(self, good: _GoodBackup) -> BackupRecord:
-        """Return the record of an earlier, good backup, since the latest attempt has failed."""
+        """Fall back on the last successful backup after a failed attempt, and return its record."""
         self._lags_s = good.lags_s
         return replace(good.record, later_failure=self.failures[-1])
 
     def _take_with_full_disks(self) -> BackupRecord:
-        """Take backups on a full disk, before and after a good one. Return the one to restore.
+        """Try a backup on a full disk, before and after a good one. Return the one to restore.
 
-        The first attempt has no backup of ours to remove, and so cannot make room that way.
+        The first attempt cannot make room by removing a backup of this trial, since there is none.
         """
         if claimed := self._take_on_full_disk():
             return claimed
@@ -191,9 +197,9 @@ class BackupRun:
         return BackupRecord(began=0.0, ended=0.0, first_event=0, why_calm=why_calm)
 
     def _note_beginning(self, record: BackupRecord) -> None:
-        """Record the start of a backup, and forgive the writes that still wait for a worker.
+        """Record the start of a backup, which need not contain writes that are still queued.
 
-        Such a job is in no table yet, and a queue needs no backup.
+        A job that waits for a background worker is in no table yet, and a queue needs no backup.
         """
         record.first_event = next_event()
         for follower in self.followers:

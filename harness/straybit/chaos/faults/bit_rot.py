@@ -28,7 +28,10 @@ class BitRot(RotAim, frozen=True, tag=True):
     """
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the fault that damages the file. Raises FlipIdError if that is impossible."""
+        """Return the fault that applies this bit rot to a file on the given cluster.
+
+        Raises FlipIdError if that is impossible.
+        """
         check_arguments(self)
         return [_Rot(self, site.disks.damage(self))]
 
@@ -59,11 +62,11 @@ class _Rot(Fault):
         return [str(self.damage.history.receipt)]
 
     def revert(self) -> None:
-        """Leave the damage in place, because the node has to find it."""
+        """Leave a file's bit rot in place when the fault ends, since the node has to find it."""
 
 
 def check_arguments(rot: BitRot) -> None:
-    """Raise FlipIdError if the arguments contradict each other, or are out of range."""
+    """Raise FlipIdError if the arguments of a bit rot fault conflict, or are out of range."""
     is_file_offset = rot.offset is not None and rot.key is None and rot.value is None
     is_block_size = type(rot.zero) is int and 0 <= rot.zero <= MAX_BLOCK_BYTES
     is_text = isinstance(rot.value, str | bytes) and len(rot.value) > 0

@@ -34,7 +34,10 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     keep_old: bool = True
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the backup and the loss as faults. Raises FlipIdError if they are impossible."""
+        """Return the faults that back up the cluster's data, erase it and restore it.
+
+        Raises FlipIdError if they are impossible.
+        """
         if self.interrupt not in (None, *Interruption):
             choices = " or ".join(f'"{one}"' for one in Interruption)
             raise FlipIdError(f"{self}: `interrupt` must be {choices}")
@@ -51,7 +54,7 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
 
 class _Backup(Fault):
-    """The backup of a disaster, as a step of a trial.
+    """The part of a backup-and-restore trial that takes the backup, in the form of a fault.
 
     It does no lasting harm, but needs a receipt: a load that has overlapped it.
     """
@@ -81,7 +84,7 @@ class _Backup(Fault):
         return [f"the backup took {format_duration(record.ended - record.began)}"]
 
     def revert(self) -> None:
-        """Do nothing, since the backup has already ended."""
+        """Do nothing at the end of a backup's fault, since the backup has already finished."""
 
     def describe_effect(self) -> str:
         if not (failures := ", and when ".join(dict.fromkeys(self._course.run.failures))):
@@ -94,9 +97,9 @@ class _Backup(Fault):
 
 
 class _Lost(Fault):
-    """The loss of all data of some nodes, and their restore.
+    """A fault that erases all data of some nodes, and restores it from a backup when it ends.
 
-    Each node of a store gets its own fault, since each needs its own symptom.
+    Each node of a store gets its own fault, since a probe must notice each node's outage.
     """
 
     is_outage = halts = comes_last = has_parts = needs_trial = needs_preparation = True

@@ -27,9 +27,10 @@ AFTERMATH_S = 1.0
 
 
 class DisasterCourse:
-    """The steps of one disaster, from the backup to the restart after the restore.
+    """Runs a test of a backup: take it, erase the data, restore it, and restart the services.
 
-    This is also the `RestoreWitness`. In the end, the history and each layout have the `record`.
+    This is also the `RestoreWitness`.
+    In the end, the trial's history and each workload's layout have the backup's `record`.
     """
 
     run: BackupRun
@@ -52,14 +53,17 @@ class DisasterCourse:
         self._is_lost = self._is_restored = False
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:
-        """Keep the trial's history and, for a whole application, its watches outside the stores."""
+        """Keep the trial's history, in which the backup and the restore will be recorded.
+
+        If the whole application is restored, also keep the watches of its data outside the stores.
+        """
         self._history = history
         self._outside_stores = watches if self.drill.is_whole else []
 
     # -- the backup --------------------------------------------------------------------------------
 
     def back_up(self) -> None:
-        """Take the backups under load. Raises CommandError and UnsupportedError."""
+        """Take the backups while the workload writes. Raises CommandError and UnsupportedError."""
         self._stores = self._find_stores()
         writers = BackupFollower.among(self.workloads)
         applications = [one for one in writers if one.layout.is_application]
@@ -95,7 +99,10 @@ class DisasterCourse:
     # -- the loss ----------------------------------------------------------------------------------
 
     def _find_watches(self) -> Iterator[tuple[list[DataWatch], int]]:
-        """Yield the list and the index of each watch whose data the disaster erases."""
+        """Yield where to find each checker of the user's data that the trial will erase.
+
+        Each item is a list of `DataWatch` objects, and an index into it.
+        """
         names = {one.store.name for one in self._stores}
         for index, watch in enumerate(self.workloads.data_watches):
             if watch.store in names:
@@ -104,9 +111,9 @@ class DisasterCourse:
             yield self._outside_stores, index
 
     def lose(self) -> None:
-        """Kill the nodes and erase their data, once.
+        """Kill the nodes and erase their data after a backup, unless that has been done.
 
-        The workload then rests until the restore has ended, since it would get in its way.
+        The workload then pauses until the restore has ended, since it would get in its way.
         """
         if self._is_lost:
             return
@@ -125,9 +132,10 @@ class DisasterCourse:
     # -- the restore -------------------------------------------------------------------------------
 
     def restore(self) -> float:
-        """Restore the data once, restart the services, and resume the workload.
+        """Restore the data from its backup, restart the services, and resume the workload.
 
         Return the seconds of that restart, which are not part of the restore.
+        A second call does nothing.
         """
         if self._is_restored:
             return 0.0
@@ -149,7 +157,7 @@ class DisasterCourse:
         return restart_s
 
     def _restart_once_more(self) -> float:
-        """Restart the services on the restored data, and return how long that took.
+        """Restart the services after a backup was restored, and return how long that took.
 
         A server may only load its accounts, or an application its keys, when it starts.
         """
@@ -173,7 +181,7 @@ class DisasterCourse:
         return lines
 
     def inspect_empty(self, nodes: Collection[str]) -> None:
-        """Record what data the new, empty stores have before the restore.
+        """Record what data the stores have on new, empty volumes, before a backup is restored.
 
         A script of the image's first start may create some of the user's data again.
         """
@@ -186,7 +194,7 @@ class DisasterCourse:
                 self._own_losses[name] = sum(watch.inspect_empty() for watch in watches)
 
     def inspect_restored(self, *, writer: str, file_count: int) -> None:
-        """Record the number of restored files, and compare the user's data at once."""
+        """Check the user's data right after a backup is restored, and record the file count."""
         self.record.restored_files = file_count
         for watches, index in self._find_watches():
             watches[index] = RestoredWatch(watches[index], writer)

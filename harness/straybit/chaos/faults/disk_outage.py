@@ -14,7 +14,7 @@ from straybit.chaos.workload.workload_set import WorkloadSet
 
 
 class DiskEvent(ABC):
-    """Something that happens to the disks of several nodes at once, while they are down."""
+    """A change to the disks of several stopped nodes at once, such as a power failure's losses."""
 
     def __init__(self, disks: NodeDisks) -> None:
         self.disks = disks
@@ -24,18 +24,18 @@ class DiskEvent(ABC):
 
     @property
     def written(self) -> Sequence[UniqueValues]:
-        """The workload's data in each store."""
+        """The values that the workload has written to each store."""
         return self.workloads.unique_values() if self.workloads else ()
 
     @abstractmethod
     def happen(self) -> None:
-        """Halt the nodes, change their disks, and set `receipts`."""
+        """Kill the nodes, apply the fault to their disks, and put the proof into `receipts`."""
 
 
 class DiskOutage(Fault):
-    """One node's outage during an event on the disks of several nodes.
+    """A fault that keeps one node down while the disks of several nodes are changed.
 
-    Each node gets its own fault, since each needs its own symptom.
+    Each node gets its own fault, since a probe must notice each node's outage.
     """
 
     is_outage = halts = is_slow_to_apply = needs_trial = needs_preparation = True
@@ -55,7 +55,7 @@ class DiskOutage(Fault):
         self._event.workloads = workloads
 
     def apply(self) -> None:
-        """Make the event happen, unless another node's fault already has.
+        """Kill the nodes and change their disks, unless another node's fault already has.
 
         If this fails, the nodes stay down until the teardown has put their volumes back.
         """
@@ -68,12 +68,12 @@ class DiskOutage(Fault):
         return list(filter(None, [self._event.receipts.get(self._node)]))
 
     def revert(self) -> None:
-        """Start all nodes of the event, so that each gets its old address."""
+        """Start all nodes whose disks were changed together, so that each gets its old address."""
         self._event.disks.start()
 
 
 def format_size(size: int) -> str:
-    """Return a number of bytes as in `4 kB`."""
+    """Format a number of bytes for people to read, as in `4 kB`."""
     if size < 1000:
         return "1 byte" if size == 1 else f"{size} bytes"
     return f"{size / 1000:.0f} kB" if size < 10**6 else f"{size / 10**6:,.0f} MB"

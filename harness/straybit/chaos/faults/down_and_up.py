@@ -28,7 +28,10 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     host: str | Sequence[str] | None = None
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the faults of this `down` and `up`. Raises FlipIdError if they are impossible."""
+        """Return the faults that recreate the containers, as compose's `down` and `up` do.
+
+        Raises FlipIdError if they are impossible.
+        """
         if self.host is None:
             change = site.maintenance.down_and_up(repr(self))
             return [ApplicationOutage(self, change, "`down` and `up`", is_race=True)]
@@ -43,9 +46,9 @@ class DownAndUp(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
 
 class _Replaced(CleanStop):
-    """The replacement of one node's container.
+    """A fault that replaces one node's container with a new one.
 
-    Each node gets its own fault, since each needs its own symptom.
+    Each node gets its own fault, since a probe must notice each node's outage.
     """
 
     needs_trial = needs_preparation = True
@@ -70,7 +73,7 @@ class _Replaced(CleanStop):
         self._recreation.start()
 
     def is_superseded(self) -> bool:
-        """Return False, since it is the revert that creates the new container."""
+        """Return False: a new container never ends this fault, as the fault itself creates it."""
         return False
 
     def quote_log(self) -> str:

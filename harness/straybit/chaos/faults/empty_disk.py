@@ -32,7 +32,10 @@ class EmptyDisk(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return a fault for each node. Raises FlipIdError if the cluster cannot have them."""
+        """Return a fault for each node that is to restart with an empty disk.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """
         disks = site.disks.of_nodes(site.members(self.host), repr(self), halts=True)
         replacement = _Replacement(disks)
         return [_Emptied(replacement, node) for node in disks.nodes]
@@ -77,7 +80,7 @@ class _Holding:
         return self._disks.search(self._node, KEY_OR_VALUE_PATTERN)
 
     def search_files(self) -> None:
-        """Record which of the workload's live keys and values are in the node's files.
+        """Record which of the workload's current keys and values are in a node's files.
 
         The files may also have the remains of failed writes and of earlier runs.
         """
@@ -95,7 +98,10 @@ class _Holding:
         return bool(self._disks.search(self._node, digits_of(queue.run)))
 
     def find_lack(self) -> list[Problem]:
-        """Return a problem if the node still lacks data that it had, and could get back."""
+        """Return a problem if a node whose disk was emptied still lacks data that it had.
+
+        Only data that it could get back counts.
+        """
         if not all(map(self._has_messages_of, self._queues)):
             sentence = f"{self._node} no longer stores the messages of the queue"
             return [Problem(ProblemKind.BEHIND, sentence, self._node)]
@@ -116,9 +122,10 @@ class _Holding:
         return [Problem(ProblemKind.BEHIND, sentence, self._node)]
 
     def _find_obtainable(self, unique: UniqueValues, lacked: set[str]) -> set[str]:
-        """Return the lacked keys that some other node still has.
+        """Return those of a node's missing keys that some other node still has.
 
-        A write that no node has is lost, which the audit judges. It delays no recovery.
+        A write that no node has is lost.
+        The final check of the data reports that; it delays no recovery.
         """
         unknown = lacked - self._elsewhere
         for peer in unique.layout.readers:
@@ -129,7 +136,7 @@ class _Holding:
         return lacked & self._elsewhere
 
     def explain_doubt(self) -> str:
-        """Return why nothing shows that the node has its data again, or an empty string."""
+        """Return why it is unknown whether a node with an emptied disk has its data back, or ""."""
         node = self._node
         if self._owed_to_files or self._queues:
             return ""

@@ -90,30 +90,45 @@ class Fault(ABC):
     """The failure of the service's health probe right after the fault began."""
 
     def join(self, system: InstrumentedSystem, label: str) -> None:  # noqa: B027 - optional
-        """Attach the fault to a trial on `system`. `label` is unique in the life of that system."""
+        """Attach the fault to a trial on the given system.
+
+        `label` is a name for the fault that is unique in the life of that system.
+        """
 
     def prepare(self) -> None:  # noqa: B027 - optional
         """Prepare the fault, before the workload starts and the steady state is checked."""
 
     def choose_victim(self) -> None:  # noqa: B027 - optional
-        """Set `services` just before `apply`, if they depend on who leads by then."""
+        """Choose the services that the fault hits, if that depends on the current leader.
+
+        This sets `services`, just before `apply`.
+        """
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:  # noqa: B027
-        """Receive the trial's history and its watches outside the stores, just before `aim`."""
+        """Give the fault its trial's history, and the checkers of user data outside the stores.
+
+        A trial calls this just before `aim`.
+        """
 
     def aim(self, workloads: WorkloadSet) -> None:  # noqa: B027 - optional
-        """Look at what the workload has stored, just before `apply`."""
+        """Let the fault see what the workload has stored, just before the fault is applied."""
 
     @abstractmethod
     def apply(self) -> None:
         """Begin the fault. If this raises, it must leave nothing behind."""
 
     def can_begin_with(self, other: Fault) -> bool:
-        """Return whether `apply_with` can begin another fault at the same instant as this one."""
+        """Return whether another fault can be applied at the same instant as this one.
+
+        `apply_with` then applies both.
+        """
         return False
 
     def apply_with(self, others: Sequence[Fault]) -> None:
-        """Begin this fault and those that `can_begin_with` accepted: all of them, or none."""
+        """Apply this fault and several others at one instant: all of them, or none.
+
+        `can_begin_with` has accepted each of the others.
+        """
         self.apply()
 
     @abstractmethod
@@ -124,10 +139,10 @@ class Fault(ABC):
         """
 
     def begin_revert(self) -> str | None:
-        """Do the first part of the revert, which the recovery's budget does not cover.
+        """Begin to remove the fault, with any step that does not count as recovery time.
 
-        Return None if there is no such part. Otherwise, return how the system made it fail, or an
-        empty string.
+        Return None if there is no such step.
+        Otherwise, return how the system made it fail, or an empty string.
         """
         return None
 
@@ -140,26 +155,38 @@ class Fault(ABC):
         self.revert()
 
     def is_superseded(self) -> bool:
-        """Return whether the test has replaced the fault's service, leaving nothing to revert."""
+        """Return whether the test has replaced the service that the fault hit, which ends it.
+
+        There is then nothing to revert.
+        """
         return False
 
     def provoke(self, workloads: WorkloadSet | None) -> bool:
-        """Send the traffic that the fault waits for. Return False to leave that to the trial."""
+        """Send the traffic that this fault needs to take effect, and return True.
+
+        Return False to leave that to the trial.
+        """
         return False
 
     def await_evidence(self, timeout_s: float, *, is_alone: bool) -> None:  # noqa: B027 - optional
-        """Before `revert`, wait until a node has met the fault, unless its receipt shows that."""
+        """Wait until the fault has affected a node, unless its receipt already shows that.
+
+        A trial calls this before `revert`.
+        """
 
     def describe_effect(self) -> str:
-        """Describe what the fault did to a disk or a node, for the reason of the outcome."""
+        """Describe what the fault did to a disk or a node, to explain the trial's outcome."""
         return ""
 
     def list_failed_jobs(self) -> Sequence[str]:
-        """Return the jobs that `begin_revert` has run, and that have exited with an error."""
+        """Return the one-off services, such as migrations, that failed as the fault ended.
+
+        `begin_revert` has run them.
+        """
         return ()
 
     def describe_halt(self) -> str:
-        """Return a phrase on how the plan stopped, if the system did not recover from the fault."""
+        """Return a phrase for a trial that stopped for lack of a recovery from this fault."""
         return f"the plan stopped after {self.description}"
 
     def quote_log(self) -> str:
@@ -167,7 +194,7 @@ class Fault(ABC):
         return ""
 
     def explain_doubt(self) -> str:
-        """Return why the absence of harm would prove nothing, in spite of the receipt."""
+        """Return why a pass would prove nothing although the fault was applied, or ""."""
         return ""
 
     def explain_miss(self) -> str:
@@ -176,7 +203,7 @@ class Fault(ABC):
 
 
 def group_by_instant(faults: Iterable[Fault]) -> list[list[Fault]]:
-    """Group adjacent faults that can begin at one instant, such as kills. The order stays."""
+    """Group adjacent faults that can be applied at one instant, such as kills. The order stays."""
     groups: list[list[Fault]] = []
     for fault in faults:
         if groups and groups[-1][0].can_begin_with(fault):
@@ -187,7 +214,7 @@ def group_by_instant(faults: Iterable[Fault]) -> list[list[Fault]]:
 
 
 class FaultLog:
-    """Applies and reverts faults, and records their periods.
+    """Applies and reverts faults, and records when each began and ended.
 
     `before_change` is called before a disruptive fault begins or ends.
     """
@@ -203,11 +230,11 @@ class FaultLog:
         self.start_rank: Callable[[str], Sequence[int]] = lambda _: ()
 
     def apply(self, fault: Fault) -> FaultPeriod:
-        """Begin a fault, and return its period."""
+        """Apply a fault, and return the record of when it begins and ends."""
         return self.apply_together([fault])[fault]
 
     def apply_together(self, faults: Sequence[Fault]) -> dict[Fault, FaultPeriod]:
-        """Begin several faults at one instant, and return the period of each."""
+        """Apply several faults at one instant, and return a record of the times of each."""
         first, *others = faults
         if first.is_disruptive:
             self._before_change()
@@ -223,13 +250,16 @@ class FaultLog:
         return periods
 
     def mark_due(self, faults: Iterable[Fault]) -> None:
-        """Record that these faults now last only because straybit waits for evidence of them."""
+        """Record that some faults would end now, if straybit did not wait for their effects."""
         for fault in filter(self.active.__contains__, faults):
             if self.active[fault].due is None:
                 self.active[fault].due = self._clock.now()
 
     def begin_reverts(self, faults: Iterable[Fault]) -> str:
-        """Call `begin_revert` on each active fault, and return the first failure, or ""."""
+        """Begin to remove the active faults, with the steps that do not count as recovery time.
+
+        Return the first failure of a fault's `begin_revert`, or "".
+        """
         failures = []
         for fault in list(filter(self.active.__contains__, faults)):
             failure = fault.begin_revert()
@@ -266,14 +296,17 @@ class FaultLog:
             period.ended = outages[-1].ended
 
     def end_superseded(self) -> list[Fault]:
-        """End the faults whose services the test has replaced, and return them."""
+        """Mark as ended the faults on services that the test has replaced, and return them."""
         superseded = [fault for fault in tuple(self.active) if fault.is_superseded()]
         for fault in superseded:
             self.end(fault)
         return superseded
 
     def end(self, fault: Fault) -> None:
-        """Record the end of an active fault that the caller is about to remove."""
+        """Record the end of an active fault, without removing it from the system.
+
+        The code that calls this is about to remove it.
+        """
         if fault.is_disruptive:
             self._before_change()
         self.active.pop(fault).ended = self._clock.now()
@@ -288,16 +321,19 @@ class FaultLog:
             self.revert(fault)
 
     def selects_messages(self) -> bool:
-        """Return whether an active fault waits for a message, which any request might trigger."""
+        """Return whether an active fault, such as a flip, waits for a particular message.
+
+        Any request might then trigger it.
+        """
         return any(fault.selects_messages for fault in tuple(self.active))
 
     def cut_off(self) -> set[str]:
-        """Return the services that an active fault takes away."""
+        """Return the services that an active fault has stopped or made unreachable."""
         outages = [fault for fault in tuple(self.active) if fault.is_outage]
         return {service for fault in outages for service in fault.services}
 
     def disruptions_since(self, moment: float) -> list[FaultPeriod]:
-        """Return the disruptive faults that were active at `moment`, or have begun since."""
+        """Return the faults that disrupt the system and were active at `moment`, or began since."""
         disruptions = []
         for period in tuple(self.periods):
             has_lasted = period.ended is None or period.ended > moment
@@ -306,7 +342,7 @@ class FaultLog:
         return disruptions
 
     def clear(self) -> None:
-        """Forget all faults."""
+        """Forget all recorded faults, whether they are active or have ended."""
         self.active.clear()
         self.periods.clear()
 

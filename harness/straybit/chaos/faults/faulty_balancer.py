@@ -48,7 +48,7 @@ class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
             raise FlipIdError(f"rate must be a number from {MIN_RATE} to 1, not {self.rate!r}")
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return a fault for each link of the balancer.
+        """Return a fault for each link of a load balancer that is to corrupt what it forwards.
 
         Raises FlipIdError if the cluster cannot have them.
         """
@@ -57,8 +57,9 @@ class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
         return list(map(LinkFault, self.flips(site, identity=identity)))
 
     def flips(self, topology: Balancers, *, identity: str | None = None) -> tuple[Flip, ...]:
-        """Return the toxics for the requests that match `identity`; by default, those for objects.
+        """Return the flips that make a load balancer change a byte of the bodies it forwards.
 
+        They hit the requests that match `identity`; by default, those for S3 objects.
         Raises FlipIdError if the cluster has no such balancer.
         """
         balancers = topology.balancer_links()
@@ -81,9 +82,9 @@ class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
 
 
 def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
-    """Return the balancers in front of S3 servers whose toxics are all among the flips.
+    """Return the load balancers on all of whose links the given flips change HTTP bodies.
 
-    A replay command lists these toxics instead of the `FaultyBalancer` itself.
+    A replay command lists these flips instead of the `FaultyBalancer` itself.
     """
     changed = [set(find_changed_bodies(flips, direction).links) for direction in Direction]
     return [
@@ -94,9 +95,9 @@ def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
 
 
 def by_forwarder(http_links: Iterable[str], services: Collection[str]) -> dict[str, list[str]]:
-    """Group HTTP links by the service that calls them.
+    """Group HTTP links by the service that sends the requests on them.
 
-    Any service that forwards requests can be the faulty one.
+    Any service that forwards requests can play the faulty load balancer.
     """
     by_caller: dict[str, list[str]] = {}
     for link in sorted(http_links):

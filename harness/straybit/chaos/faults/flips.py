@@ -38,20 +38,29 @@ AT_WRITE = ToxicAim("bitflip", (("write", "true"),))
 
 @runtime_checkable
 class AttachedLinks(Protocol):
-    """Extra methods of `Links` that are discovered while the system runs."""
+    """The extra methods of a set of links that straybit discovers by watching live traffic."""
 
     def link_set(self, link: str) -> LinkSet | None:
-        """Return the links that a name stands for; None for a real link or an unknown name."""
+        """Return the set of links that a name such as `GROUP:GROUP` stands for.
+
+        Return None for the name of a single link, or an unknown name.
+        """
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the wire that reads this kind of message on a link, or else its main wire."""
+        """Return the name of the protocol to which a kind of message on a link belongs.
+
+        If there is none, return the link's main protocol.
+        """
 
     def suggest_flip(self, missed: Flip) -> str:
-        """Return a sentence with a flip that matches the traffic so far, or an empty string."""
+        """Suggest a flip that fits the traffic seen so far, for one that matched no message.
+
+        Return a sentence, or an empty string.
+        """
 
 
 class ToxicRequest(msgspec.Struct, frozen=True):
-    """A request to the proxy of `link` to add the toxic that performs `flip`."""
+    """A request to the proxy of a link to add the rule (a toxic) that performs a flip."""
 
     flip: str
     link: str
@@ -61,11 +70,14 @@ class ToxicRequest(msgspec.Struct, frozen=True):
 
     @property
     def stream(self) -> Stream:
-        """The direction, as Toxiproxy names it."""
+        """The direction of the affected traffic in Toxiproxy's terms: upstream or downstream."""
         return STREAMS[self.direction]
 
     def arm(self, proxy: ProxyServer, name: str) -> None:
-        """Add the toxic under this name. Raises ProxyError."""
+        """Make the proxy apply this flip, by adding a rule (a toxic) with the given name.
+
+        Raises ProxyError.
+        """
         proxy.add_toxic(
             self.link, self.kind, self.attributes, stream=self.stream, name=name, flip=self.flip
         )
@@ -137,7 +149,7 @@ def _aim_at_value(value: str, bit: int | None, ordinal: int) -> ToxicAim:
 
 
 def _plausible_bit(value: str) -> int:
-    """Return a bit whose flip changes the first digit or letter into another digit or letter.
+    """Return which bit of a text to flip so that its first digit or letter becomes another one.
 
     A digit never becomes 0, because `09.99` is not valid JSON.
     """
@@ -163,7 +175,7 @@ def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) 
 
 
 def _as_text(value: object) -> str:
-    """Return an attribute as a flip id holds it; commas separate the items of a list."""
+    """Format the value of a fault's attribute for a flip id. A list is joined with commas."""
     if isinstance(value, list | tuple):
         return ",".join(map(str, value))
     return str(value)
@@ -177,7 +189,7 @@ def _make_flip(link: str, direction: str, aim: Aim, *, control: bool = False) ->
 
 
 def require_flips(faults: Iterable[object]) -> None:
-    """Raise FlipIdError unless every fault acts on a link.
+    """Raise FlipIdError unless each of the given faults is one that acts on a link.
 
     The message says what to write instead.
     """
@@ -212,7 +224,7 @@ def check_link(link: Link, links: Links) -> str:
 
 
 def _wire_of(flip: Flip, links: Links) -> str:
-    """Return the wire that reads a flip's message.
+    """Return the name of the protocol of the message that a flip is to change.
 
     If a link can carry several protocols, `links` has a method that chooses by the message's kind.
     """
@@ -224,14 +236,17 @@ def _wire_of(flip: Flip, links: Links) -> str:
 
 
 def _kind_of(aim: Aim) -> str | None:
-    """Return the kind of message that an aim names, if any."""
+    """Return the kind of message that a flip is aimed at, or None if it names none."""
     if isinstance(aim, ToxicAim):
         return with_default_aim(aim.toxic, dict(aim.attributes)).get("message")
     return None if isinstance(aim, OffsetAim) else aim.kind
 
 
 def _as_it_travels(flip: Flip, links: Links, wire: str) -> Flip:
-    """Return a flip between groups with the direction that its message has on a real link."""
+    """Return a flip with the direction, up or down, in which its kind of message travels.
+
+    This only changes a flip whose link names groups of nodes by their roles.
+    """
     link_set = links.link_set(str(flip.link)) if isinstance(links, AttachedLinks) else None
     if link_set is None or not link_set.by_role:
         return flip
@@ -274,14 +289,17 @@ def check_flip(flip: Flip, links: Links) -> None:
 
 
 def toxic_of(flip: Flip, links: Links) -> ToxicRequest:
-    """Return the toxic that makes the proxy perform this flip."""
+    """Return the request for the proxy rule (a toxic) that performs a flip on its link."""
     wire = _wire_of(flip, links)
     toxic = toxic_for_wire(wire, _as_it_travels(flip, links, wire))
     return msgspec.structs.replace(toxic, flip=str(flip), direction=flip.direction)
 
 
 def toxic_for_wire(wire: str, flip: Flip) -> ToxicRequest:
-    """Return the toxic that performs this flip on a link that carries the protocol `wire`."""
+    """Return the request for the proxy rule (a toxic) that performs a flip.
+
+    `wire` is the name of the protocol that the flip's link carries.
+    """
     attributes: dict[str, Any]
     kind = "bitflip"
     match flip.aim:
@@ -314,7 +332,7 @@ def toxic_for_wire(wire: str, flip: Flip) -> ToxicRequest:
 
 
 def _typed_attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
-    """Return a toxic's attributes, converted from text to their types.
+    """Return the attributes of a proxy fault (a toxic), converted from text to their types.
 
     Raises FlipIdError for a toxic that could never act.
     """

@@ -33,7 +33,7 @@ class SlowDisk(msgspec.Struct, frozen=True, tag=True):
     delay_ms: int
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the fault that slows the disk. Raises FlipIdError if that is impossible."""
+        """Return the fault that slows a node's disk. Raises FlipIdError if that is impossible."""
         disk = site.disks.control(self.host, "SlowDisk").disk
         return [_Setting(self, site, partial(disk, delay_ms=self.delay_ms), undo=disk)]
 
@@ -48,7 +48,7 @@ class FullDisk(msgspec.Struct, frozen=True, tag=True):
     free: int = 0
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the fault that fills the disk. Raises FlipIdError if that is impossible."""
+        """Return the fault that fills a node's disk. Raises FlipIdError if that is impossible."""
         if site.disks.are_real:
             return [NoSpace(repr(self), self.host, self.free, site)]
         disk = site.disks.control(self.host, "FullDisk").disk
@@ -62,7 +62,10 @@ class WrongClock(msgspec.Struct, frozen=True, tag=True):
     offset_s: int
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return the fault that sets the clock. Raises FlipIdError if that is impossible."""
+        """Return the fault that sets a node's clock to a wrong time.
+
+        Raises FlipIdError if that is impossible.
+        """
         clock = site.disks.control(self.host, "WrongClock").clock
         return [_Setting(self, site, partial(clock, self.offset_s), undo=partial(clock, 0))]
 
@@ -73,7 +76,10 @@ class Kill(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return a kill for each node. Raises FlipIdError for an unknown name."""
+        """Return a fault that kills the node, for each node of the named service or group.
+
+        Raises FlipIdError for an unknown name.
+        """
         return [_Killed(Kill(node), site) for node in site.members(self.host)]
 
 
@@ -83,7 +89,10 @@ class Pause(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return a pause for each node. Raises FlipIdError for an unknown name."""
+        """Return a fault that pauses the node, for each node of the named service or group.
+
+        Raises FlipIdError for an unknown name.
+        """
         return [_Paused(Pause(node), site) for node in site.members(self.host)]
 
 
@@ -93,7 +102,10 @@ class Restart(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return a clean stop for each node. Raises FlipIdError for an unknown name."""
+        """Return a fault that restarts the node, for each node of the named service or group.
+
+        Raises FlipIdError for an unknown name.
+        """
         return [CleanStop(Restart(node), site) for node in site.members(self.host)]
 
 
@@ -103,7 +115,7 @@ HostFault = StorageFault | Kill | Pause | Restart
 
 
 class HostReceipt(msgspec.Struct, frozen=True):
-    """Proof that a fault was applied, with the affected value before and after.
+    """Proof that a fault was applied to a node, with the affected value before and after.
 
     `at` is on the monotonic clock.
     """
@@ -115,7 +127,7 @@ class HostReceipt(msgspec.Struct, frozen=True):
 
 
 class UnappliedFaultError(InvalidTrial, BackendError):
-    """The machine failed to apply a fault, which says nothing about the system."""
+    """An error for a fault that could not be applied. It says nothing about the tested system."""
 
 
 class _OnHost(Fault):
@@ -204,9 +216,9 @@ class _Outage(_OnHost):
         return tuple(self._site.start_rank(self._node))
 
     def _try_revert(self) -> None:
-        """Revert the fault, and ignore errors.
+        """Try to revert a kill, pause or stop that has only partly worked, and ignore errors.
 
-        An engine refuses to resume what it has not paused, or to start what is gone.
+        A container engine refuses to resume what it has not paused, or to start what is gone.
         """
         with suppress(BackendError, InvalidTrial):
             self.revert()
@@ -262,13 +274,13 @@ class _Paused(_Outage):
 
 
 class CleanStop(_Outage):
-    """A service that is asked to stop, and only killed if that takes too long."""
+    """A fault that stops a service gracefully, and only kills it if that takes too long."""
 
     comes_last = True
     _how_killed = ""
 
     def can_begin_with(self, other: Fault) -> bool:
-        """Return False, since each node takes its own time to stop cleanly."""
+        """Return False: graceful stops cannot begin at one instant, as each takes its own time."""
         return False
 
     def _interrupt(self, nodes: Sequence[str]) -> None:

@@ -21,12 +21,15 @@ from straybit_faults.wire import Direction
 
 
 def selects_messages(kind: str, attributes: Mapping[str, object]) -> bool:
-    """Return whether a toxic acts on chosen messages, and not on a connection as a whole."""
+    """Return whether a proxy fault acts on chosen messages, and not on a whole connection."""
     return "message" in attributes or issubclass(TOXICS.get(kind, object), Content)
 
 
 class LinkFault(Fault):
-    """A toxic on the proxy of one link. Methods raise ProxyError."""
+    """A fault that the proxy of one link applies to its traffic, such as a flip or a delay.
+
+    Methods raise ProxyError.
+    """
 
     is_disruptive = False
     needs_trial = True
@@ -40,7 +43,7 @@ class LinkFault(Fault):
 
     @override
     def join(self, system: InstrumentedSystem, label: str) -> None:
-        """Check the flip against the system's links, and prepare its toxic.
+        """Check that the flip fits the system's links, and prepare the proxy's rule for it.
 
         Raises FlipIdError for an impossible flip.
         """
@@ -100,16 +103,16 @@ class LinkFault(Fault):
         return reason
 
     def _without_ack_of_front_proxy(self, receipt: Receipt) -> Receipt:
-        """Remove an acknowledgement that came from a second proxy in front of the caller.
+        """Clear a receipt's time of delivery if only a second proxy has acknowledged the reply.
 
-        That acknowledgement does not prove that the reply reached the caller.
+        With such a proxy in front of the caller, that does not prove that the reply arrived.
         """
         if not self._system.backend.fronted or receipt.direction == Direction.UP:
             return receipt
         return msgspec.structs.replace(receipt, delivered=None)
 
     def _fetch_read_errors(self) -> str:
-        """Return why the proxy could not parse the traffic for the toxic, or an empty string."""
+        """Return why the proxy could not parse the traffic that this fault was to hit, or ""."""
         try:
             proxies = self._proxy.proxies()
         except ProxyError:  # not every proxy can tell

@@ -37,7 +37,10 @@ class Join(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     port: int | None = None
 
     def bind(self, site: Site) -> Fault:
-        """Return the fault that adds the node. Raises FlipIdError if that is impossible."""
+        """Return the fault that adds a new node to the cluster.
+
+        Raises FlipIdError if that is impossible.
+        """
         return _Joined(self, site)
 
 
@@ -51,12 +54,18 @@ class Retire(msgspec.Struct, frozen=True, tag=True):
     host: str
 
     def bind(self, site: Site) -> Fault:
-        """Return the fault that removes the node. Raises FlipIdError if that is impossible."""
+        """Return the fault that removes a node from the cluster for good.
+
+        Raises FlipIdError if that is impossible.
+        """
         return _Retired(self, site)
 
 
 class _Change(Fault):
-    """The base class of the faults that add a node to the stores of `member`, or remove one."""
+    """The base class of the faults that add a node to a cluster, or remove one.
+
+    The change concerns the stores to which the node `member` belongs.
+    """
 
     changes_members = comes_last = needs_trial = needs_preparation = True
 
@@ -97,7 +106,7 @@ class _Change(Fault):
         return self._receipts
 
     def revert(self) -> None:
-        """Do nothing, since the change lasts until the end of the test."""
+        """Do nothing: a node that was added or removed stays so until the end of the test."""
 
 
 class _Joined(_Change):
@@ -151,7 +160,7 @@ class _Joined(_Change):
         return problems
 
     def _gather_evidence(self) -> set[CopyEvidence]:
-        """Return the evidence that the new node has its own replica.
+        """Return the evidence that a node which has joined holds its own replica of the data.
 
         It is gathered once, at the end of a trial in which the node has shown data.
         """

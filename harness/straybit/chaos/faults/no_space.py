@@ -31,7 +31,7 @@ That uses up the last block of a log.
 
 
 def find_signs(layout: StoreLayout, log: Sequence[Operation], filled_at: float) -> Iterator[str]:
-    """Yield what the workload has seen of a full disk.
+    """Yield a sentence for each sign of a full disk in the replies to the workload's requests.
 
     Failures count only for a node that had none before, unless their status is new and says why.
     That status counts even if the workload has then made room, and sent the write again.
@@ -43,7 +43,7 @@ def find_signs(layout: StoreLayout, log: Sequence[Operation], filled_at: float) 
 
 
 class NoSpace(Fault):
-    """Fills the disks of a node or a group, and starts the nodes that exit because of that."""
+    """A fault that fills the disks of some nodes, and restarts those that exit because of that."""
 
     needs_trial = needs_preparation = True
 
@@ -79,7 +79,7 @@ class NoSpace(Fault):
 
     @override
     def await_evidence(self, timeout_s: float, *, is_alone: bool) -> None:
-        """Keep writing until there is a sign that a node has met the full disk.
+        """Keep writing until there is a sign that a node has run out of disk space.
 
         Failed writes are only a sign if no other fault explains them.
         """
@@ -126,9 +126,10 @@ class NoSpace(Fault):
         )
 
     def revert(self) -> None:
-        """Free the space, and start the nodes that have crashed.
+        """End a full-disk fault: free the space, and start the nodes that have crashed.
 
-        Also look for a sign once more: after a failed expectation, nobody has waited for one.
+        Also look once more for a sign that a node ran out of space.
+        After a failed expectation, nobody has waited for one.
         """
         self._disks.make_room()
         self._sign = self._sign or self._disks.sign_of_no_space(self._began, is_alone=False)
@@ -136,9 +137,9 @@ class NoSpace(Fault):
         self._start_crashed()
 
     def _start_crashed(self) -> list[Problem]:
-        """Start the nodes that have exited, as a probe that reports no problems.
+        """Start the nodes that a full disk has made exit.
 
-        A node that has met the full disk may take a while to exit.
+        This runs as a probe that reports no problems, since such a node may take a while to exit.
         """
         if self._starts_left and self._disks.start_crashed():
             self._starts_left -= 1

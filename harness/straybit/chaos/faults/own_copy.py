@@ -24,7 +24,7 @@ SLOWDOWN = 3
 
 
 class CopyEvidence(Enum):
-    """The kind of evidence that a node has its own copy of the data."""
+    """The kind of evidence that a new node holds its own replica, and does not ask its peers."""
 
     NONE = auto()
     FILES = auto()
@@ -33,7 +33,7 @@ class CopyEvidence(Enum):
 
 
 def find_evidence(keys: UniqueKeys, node: str, arrival: Arrival) -> CopyEvidence:
-    """Return the evidence that a node has its own copy of the data that it serves.
+    """Return the evidence that a new node holds the data that it serves, and asks no peer for it.
 
     Raises InvalidTrial.
     """
@@ -65,7 +65,7 @@ def find_evidence(keys: UniqueKeys, node: str, arrival: Arrival) -> CopyEvidence
 
 
 def _read(keys: UniqueKeys, node: str, wanted: set[str], timeout_s: float) -> set[str]:
-    """Return the wanted keys that a node shows; none if the read fails."""
+    """Read the given keys through one node, and return those that it has; none after an error."""
     try:
         with keys.store.connection(node, timeout_s) as connection:
             return wanted.intersection(BatchReader.of(connection).read(sorted(wanted)))

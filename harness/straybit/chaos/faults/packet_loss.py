@@ -45,7 +45,10 @@ class PacketLoss:
         return f"PacketLoss({', '.join(arguments)})"
 
     def bind(self, site: Site) -> Fault:
-        """Return the fault for one trial. Raises FlipIdError if the cluster cannot have it."""
+        """Return the fault that drops random packets on the cluster's links, for one trial.
+
+        Raises FlipIdError if the cluster cannot have it.
+        """
         return _LossyLinks(self, site)
 
 

@@ -35,12 +35,15 @@ class Isolate:
         return f"Isolate({', '.join(arguments)})"
 
     def bind(self, site: Site) -> NetworkCut:
-        """Return the fault for one trial. Raises FlipIdError for an unknown name."""
+        """Return the fault that partitions the cluster's network, for one trial.
+
+        Raises FlipIdError for an unknown name.
+        """
         return NetworkCut(self, site)
 
 
 class NetworkCut(Fault):
-    """The fault of a partition, which lets nothing pass on `cut_links`."""
+    """A network partition: a fault that blocks all traffic on the links in `cut_links`."""
 
     is_outage = True
 
@@ -109,15 +112,19 @@ class Partition:
 
 @dataclass(frozen=True)
 class LinkChooser:
-    """Finds the links that the arguments of `Cluster.partition` stand for. It does no I/O."""
+    """Finds the links to cut for the services, groups or links that a network partition names.
+
+    It does no I/O.
+    """
 
     links: Collection[str]
     services: Collection[str]
     groups: Mapping[str, Collection[str]]
 
     def choose(self, names: Sequence[str], within: str | None = None) -> list[str]:
-        """Return the links for all names, each once. Raises FlipIdError and TypeError.
+        """Return the links that the given names of services, groups or links stand for.
 
+        Each link is returned once. Raises FlipIdError and TypeError.
         A service is cut off from the group `within`, or else from all other services.
         """
         if within is not None and within not in self.groups:
@@ -141,7 +148,10 @@ class LinkChooser:
         return list(dict.fromkeys(chosen))
 
     def cut_off(self, names: Sequence[str]) -> tuple[str, ...]:
-        """Return the services that no longer get messages: for a link, its callee."""
+        """Return the services that a partition of the given names keeps from getting messages.
+
+        For the name of a link, that is its callee.
+        """
         members = (self._members(name.rpartition(":")[2]) for name in names)
         return tuple(sorted(set[str]().union(*members)))
 

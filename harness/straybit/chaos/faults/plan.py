@@ -43,7 +43,7 @@ class Step(msgspec.Struct, frozen=True, repr_omit_defaults=True):
 
 @dataclass(frozen=True)
 class BoundStep:
-    """A step with one effect on a running cluster."""
+    """One fault on a running cluster, with when it begins in its trial and how long it lasts."""
 
     fault: Fault
     at_s: float = 0.0
@@ -55,12 +55,12 @@ class BoundStep:
 
     @property
     def is_timed(self) -> bool:
-        """Whether the step begins or ends by the clock, and not with its trial's block."""
+        """Whether the fault begins or ends at a set time, and not with its trial's `with` block."""
         return self.at_s > 0 or self.for_s is not None or self.part > 0
 
 
 def bind_plan(values: Iterable[Step | FaultValue | Flip], site: Site) -> list[BoundStep]:
-    """Bind a trial's steps and faults to a cluster, and return them as one plan."""
+    """Turn the faults that a test passes to a trial into a schedule of faults on a cluster."""
     plan: list[BoundStep] = []
     part = 0
     for value in values:
@@ -99,7 +99,7 @@ def _with_end(step: BoundStep) -> BoundStep:
 
 
 def bind(value: FaultValue | Flip, site: Site) -> list[Fault]:
-    """Return the faults that a value such as `Kill("db")` means on a cluster.
+    """Return the concrete faults that a description such as `Kill("db")` means on a cluster.
 
     Raises FlipIdError if the cluster cannot have them.
     """
@@ -114,7 +114,7 @@ def bind(value: FaultValue | Flip, site: Site) -> list[Fault]:
 
 
 def name_of_kind(value: FaultValue | Flip) -> str:
-    """Return the name with which a test creates a fault."""
+    """Return the name with which a test creates a fault, such as `Kill` or `BitFlip`."""
     if isinstance(value, Flip):
         is_toxic = isinstance(value.aim, ToxicAim) and value.aim != AT_WRITE
         return "Toxic" if is_toxic else "BitFlip"

@@ -32,7 +32,10 @@ class PowerLoss(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     control: bool = False
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return a fault for each node. Raises FlipIdError if the cluster cannot have them."""
+        """Return a power failure, as a fault, for each node of the named service or group.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """
         disks = site.disks.of_nodes(site.members(self.host), repr(self), halts=True)
         cut = PowerCut(disks, disks.nodes, is_torn=self.torn, is_control=self.control)
         return [_Powerless(self, cut, node) for node in disks.nodes]
@@ -93,7 +96,7 @@ class PowerCut(DiskEvent):
                 )
 
     def describe(self, node: str) -> str:
-        """Return a short description of what a node has lost."""
+        """Return a short description of the data that a node has lost in a power failure."""
         return self._describe(node, MAX_FILES_IN_REASON)
 
     def _describe(self, node: str, max_files: int) -> str:

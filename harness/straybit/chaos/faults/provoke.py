@@ -32,7 +32,7 @@ They do so that a flip hits the same one in each run.
 
 
 class Reconnectable(ABC):
-    """A network that knows the connections between its nodes."""
+    """A network that can close all connections between its nodes, so that they reconnect."""
 
     @abstractmethod
     def reconnect(self) -> None:
@@ -41,9 +41,9 @@ class Reconnectable(ABC):
 
 @dataclass(frozen=True, repr=False)
 class Provoke:
-    """An event for a trial whose flip waits for a message that idle nodes do not send.
+    """A fault that makes nodes send messages that they do not send when idle, for a flip to hit.
 
-    `traffic` lets the workload write, which otherwise pauses while a flip is waiting.
+    The event `traffic` lets the workload write, which otherwise pauses while a flip is waiting.
     `reconnect` also closes all connections between the nodes.
     `restart` instead kills `node`, and starts it again after seven seconds.
     The event is repeated for as long as the trial waits or watches.
@@ -57,7 +57,10 @@ class Provoke:
         return f"Provoke({arguments})"
 
     def bind(self, site: Site) -> Fault:
-        """Return the fault that runs this event. Raises FlipIdError if that is impossible."""
+        """Return the fault that makes the nodes send messages, as by a reconnect or a restart.
+
+        Raises FlipIdError if that is impossible.
+        """
         check_event(self)
         if not isinstance(site.network, Reconnectable):
             raise UnsupportedError("Provoke is for the nodes of a compose file")
@@ -78,7 +81,7 @@ class Provoke:
 
 
 def check_event(provoke: Provoke) -> None:
-    """Raise FlipIdError for an event that no cluster can have."""
+    """Raise FlipIdError if the event that is to make nodes send messages has invalid arguments."""
     events = get_args(ProvokedEvent)
     if provoke.event not in events:
         suggestion = suggest_alternatives(provoke.event, events, "there are")
@@ -88,9 +91,9 @@ def check_event(provoke: Provoke) -> None:
 
 
 class _Provocation(Fault):
-    """A fault that runs an event while the trial sends traffic.
+    """A fault that makes nodes send messages for a flip to hit, as by a reconnect or a restart.
 
-    It has a receipt once that is over.
+    It runs while the trial sends traffic, and has a receipt once that event is over.
     """
 
     needs_trial = True

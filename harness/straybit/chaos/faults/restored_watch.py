@@ -13,9 +13,9 @@ _RUNNING_AGAIN = "the application, which was running again,"
 
 
 class RestoredWatch:
-    """A `DataWatch` that takes its first reading of the user's data right after a restore.
+    """Checks the user's data right after a backup is restored, and again later.
 
-    `writer` is a service that has to run during the restore.
+    It wraps a `DataWatch`. `writer` is a service that has to run during the restore.
 
     Later readings can only clear the backup: a store may go on loading it in the background,
     and an application may make its indexes again. They also show whether the replicas agree.
@@ -29,18 +29,18 @@ class RestoredWatch:
 
     @property
     def store(self) -> str:
-        """The name of the watched store."""
+        """The name of the store whose restored data is checked."""
         return self._watch.store
 
     def keep_resting(self) -> None:
-        """Do nothing, since a trial has only one restore of each store."""
+        """Do nothing to prepare for another erasure: a trial restores each store only once."""
 
     def inspect_empty(self) -> int:
-        """Return 0, since the store has already been restored."""
+        """Report no losses from an emptied store, since its backup has already been restored."""
         return 0
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """Read the data again, and merge the result with the reading right after the restore."""
+        """Read the user's data again, and merge the result with that right after the restore."""
         later = self._watch.compare(away=away, only=only)
         early = {one.dataset.name: one for one in self._first.changes if _was_read(one)}
         is_reinstalled = _has_wiped_most(early, later.changes)
@@ -72,7 +72,7 @@ def _was_read(change: DatasetChange) -> bool:
 
 
 def _has_wiped_most(early: Mapping[str, DatasetChange], later: Sequence[DatasetChange]) -> bool:
-    """Return whether the application has emptied most of the restored datasets.
+    """Return whether the application has emptied most tables or folders since their restore.
 
     One emptied table may be a queue. An installer that misses one file empties them all.
     """
@@ -82,7 +82,7 @@ def _has_wiped_most(early: Mapping[str, DatasetChange], later: Sequence[DatasetC
 
 
 def _merge_objects(first: ObjectCheck | None, later: ObjectCheck | None) -> ObjectCheck | None:
-    """Merge two checks of a store's objects, from right after the restore and from later.
+    """Merge two checks of a database's schema objects: one right after a restore, one later.
 
     Each insert that fails moves a sequence on, so the first position of a sequence counts.
     """

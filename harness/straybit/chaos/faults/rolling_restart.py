@@ -26,7 +26,10 @@ class RollingRestart(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=T
     image: str | None = None
 
     def bind(self, site: Site) -> list[Fault]:
-        """Return a restart for each node. Raises FlipIdError if the cluster cannot have them."""
+        """Return the faults of a rolling restart: one restart for each node, in turn.
+
+        Raises FlipIdError if the cluster cannot have them.
+        """
         if not self.host or self.image == "":
             raise FlipIdError(f'{self} has an empty argument; write RollingRestart("GROUP")')
         roll = _Roll(self, site)
@@ -66,7 +69,7 @@ class _Roll:
 
 
 class _Turn(CleanStop):
-    """One turn of a rolling restart. Its node is only chosen when the turn begins."""
+    """The restart of one node in a rolling restart. The node is chosen when its turn begins."""
 
     takes_turns = needs_trial = True
 

@@ -28,7 +28,10 @@ class Split:
         return f"{type(self).__name__}({self.nodes!r}, {self.others!r})"
 
     def bind(self, site: Site) -> NetworkCut:
-        """Return the fault for one trial. Raises FlipIdError if there is no link to cut."""
+        """Return the fault that cuts the network between two sets of nodes, for one trial.
+
+        Raises FlipIdError if there is no link to cut.
+        """
         inside, outside = self._sides(site)
         if not (links := self.links_on(site)):
             raise FlipIdError(f"{self!r}: there is no link between these services")
@@ -39,7 +42,7 @@ class Split:
         return cut
 
     def links_on(self, site: Site) -> list[str]:
-        """Return the links that this split would cut."""
+        """Return the links that this partition between two sets of nodes would cut."""
         existing = set(site.network.links())
         return [link for link in self._links(*self._sides(site)) if link in existing]
 

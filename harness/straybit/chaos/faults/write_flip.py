@@ -84,7 +84,7 @@ class WriteFlip(LinkFault):
         return True
 
     def _mark_new_writes(self, written: Sequence[UniqueValues]) -> str:
-        """Give all new values a prefix that no earlier value has, and return that prefix."""
+        """Give the workload's future values a prefix that no earlier value has, and return it."""
         run = searchable_run(written[0].store.new_run())
         for unique in written:
             unique.run = run
@@ -93,7 +93,7 @@ class WriteFlip(LinkFault):
 
     @override
     def apply(self) -> None:
-        """Do nothing yet: the toxic is only added with the first write."""
+        """Do nothing yet: a flip aimed at a write is only armed when the first write is sent."""
 
     def _arm(self, attributes: dict[str, object]) -> None:
         self._toxic = msgspec.structs.replace(self._toxic, attributes=attributes)
@@ -102,7 +102,7 @@ class WriteFlip(LinkFault):
 
     @override
     def receipts(self) -> list[Receipt]:
-        """Return one receipt with all changed bytes, once the flip has hit.
+        """Return one receipt with all changed bytes, once the flip has hit a write.
 
         It hits only once, so the workload may then go on by itself.
         """
